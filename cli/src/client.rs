@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::printable::{self, Lines};
 use crate::shapes::ChangeResponse;
 use crate::surroundings::Surroundings;
-use gofmt::flags::{Flag, Kind, Parsed};
+use gofmt::flags::{Flag, Kind, ParsedFlags};
 
 pub use address::split as split_urls;
 pub use cause::Cause;
@@ -50,7 +50,7 @@ pub const CA_FILE: Flag = Flag {
 
 /// How to verify the server, from the flags before the command and the environment. `unsafe_ssl` is the value of
 /// `KAPACITOR_UNSAFE_SSL`.
-pub fn tls(main: &Parsed, surroundings: &Surroundings, unsafe_ssl: bool) -> Tls {
+pub fn tls(main: &ParsedFlags, surroundings: &Surroundings, unsafe_ssl: bool) -> Tls {
     let given = Some(main.text(CA_FILE.name)).filter(|path| !path.is_empty());
     let ca = given.or(surroundings.ca_file.as_deref()).unwrap_or_default().to_owned();
     Tls { ca, insecure_skip_verify: unsafe_ssl || main.on("skipVerify"), ..Tls::default() }

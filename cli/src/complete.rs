@@ -1,13 +1,13 @@
 //! Completion of command lines. When the user presses Tab, the scripts in `deploy/packages/completion` run
 //! `kapacitor complete LINE`, which prints the matching words, one per line. Without any, the shell offers files.
 
-use gofmt::flags::{Flag, Kind, Parsed, parse};
+use gofmt::flags::{Flag, Kind, ParsedFlags, parse};
 use std::io::{self, Write};
 
 /// A command line up to the cursor.
 pub struct Line {
     /// Flags before the command.
-    pub main: Parsed,
+    pub main: ParsedFlags,
     /// The word that the cursor is in; empty after a space.
     word: String,
 }

@@ -24,7 +24,7 @@ use crate::client::{self, Client};
 use crate::commands::DEFAULT_URL;
 use crate::complete::Line;
 use crate::surroundings::Surroundings;
-use gofmt::flags::{self, Flag, Kind, Parsed, Refusal};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags, Refusal};
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ struct Command {
 }
 
 struct Arguments {
-    flags: Parsed,
+    flags: ParsedFlags,
     /// Arguments that are not flags.
     rest: Vec<String>,
 }
@@ -174,7 +174,7 @@ fn run(
     Ok(session.out.flush()?)
 }
 
-fn tls(main: &Parsed, surroundings: &Surroundings) -> Result<http_client::Tls, Failure> {
+fn tls(main: &ParsedFlags, surroundings: &Surroundings) -> Result<http_client::Tls, Failure> {
     let unsafe_ssl = surroundings.unsafe_ssl.as_deref().unwrap_or("false");
     let Some(skip_verify) = flags::parse_bool(unsafe_ssl) else {
         let text = format!("KAPACITOR_UNSAFE_SSL={unsafe_ssl} is not a boolean; write true or false");
@@ -183,7 +183,7 @@ fn tls(main: &Parsed, surroundings: &Surroundings) -> Result<http_client::Tls, F
     Ok(client::tls(main, surroundings, skip_verify))
 }
 
-fn duration(flags: &Parsed, name: &str, default: Duration) -> Result<Duration, Failure> {
+fn duration(flags: &ParsedFlags, name: &str, default: Duration) -> Result<Duration, Failure> {
     let text = flags.text(name);
     if text.is_empty() {
         return Ok(default);
@@ -198,7 +198,7 @@ fn duration(flags: &Parsed, name: &str, default: Duration) -> Result<Duration, F
 /// Reads flags and arguments in any order.
 fn given(command: &'static Command, args: &[String]) -> Result<Arguments, Failure> {
     let known = [command.flags, MAIN_FLAGS].concat();
-    let mut flags = Parsed::default();
+    let mut flags = ParsedFlags::default();
     let mut rest = Vec::new();
     let mut left = args.to_vec();
     loop {

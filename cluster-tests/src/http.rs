@@ -11,8 +11,7 @@ const CONNECT: Duration = Duration::from_millis(500);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Answer Response"]
-pub struct Answer {
+pub struct Response {
     pub status: u16,
     /// Chunks are joined.
     pub body: String,
@@ -34,7 +33,7 @@ pub fn request(
     path: &str,
     body: &str,
     limit: Duration,
-) -> Result<Answer, String> {
+) -> Result<Response, String> {
     let fail = |error: std::io::Error| format!("{method} http://{to}{path}: {error}");
     let mut stream = open(to, limit).map_err(fail)?;
     let head = format!(
@@ -166,19 +165,19 @@ fn read_all(stream: &mut TcpStream, limit: Duration) -> std::io::Result<Vec<u8>>
     }
 }
 
-fn parse(text: &str) -> Option<Answer> {
+fn parse(text: &str) -> Option<Response> {
     let (head, body) = text.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
     let head = head.to_ascii_lowercase();
     if head.contains("transfer-encoding: chunked") {
-        return Some(Answer { status, body: unchunk(body)? });
+        return Some(Response { status, body: unchunk(body)? });
     }
 
     let length = head.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
     if length.is_some_and(|length: usize| body.len() < length) {
         return None;
     }
-    Some(Answer { status, body: body.to_owned() })
+    Some(Response { status, body: body.to_owned() })
 }
 
 fn unchunk(mut rest: &str) -> Option<String> {

@@ -3,7 +3,7 @@
 use crate::clock::Clock;
 use crate::disk;
 use crate::failure::{Failure, IoContext, Outcome};
-use crate::http::{self, Answer};
+use crate::http::{self, Response};
 use crate::parent_death;
 use crate::wait;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -239,7 +239,7 @@ impl Member {
         std::fs::remove_dir_all(self.data()).trying("delete a data directory")
     }
 
-    pub fn request(&self, method: &str, path: &str, body: &str) -> Result<Answer, String> {
+    pub fn request(&self, method: &str, path: &str, body: &str) -> Result<Response, String> {
         http::request(self.api(), method, path, body, RESPONSE_TIMEOUT)
     }
 

@@ -1,8 +1,8 @@
 //! The commands of `kapacitord`, and their flags as Go writes them.
 
 use crate::{eprintln, println, run};
-use config::{Config, Environment, Error, Flags, Loaded, Origin, Problem, Search, to_toml};
-use gofmt::flags::{self, Flag, Kind, Parsed, Refusal};
+use config::{Config, Environment, Error, Flags, LoadedConfig, Origin, Problem, Search, to_toml};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags, Refusal};
 use std::path::{Path, PathBuf};
 
 struct Command {
@@ -11,7 +11,7 @@ struct Command {
     flags: &'static [Flag],
     /// The only argument that is not a flag, if it takes one.
     argument: Option<&'static str>,
-    main: fn(&Parsed) -> Result<(), String>,
+    main: fn(&ParsedFlags) -> Result<(), String>,
 }
 
 const CONFIG: Flag = Flag {
@@ -176,14 +176,14 @@ fn help(rest: &[String]) -> Result<(), String> {
     Ok(())
 }
 
-fn version(_: &Parsed) -> Result<(), String> {
+fn version(_: &ParsedFlags) -> Result<(), String> {
     let commit = option_env!("FARAD_COMMIT").unwrap_or("unknown");
     let branch = option_env!("FARAD_BRANCH").unwrap_or("unknown");
     println(&format!("Kapacitor OSS version {0} (git: {branch} {commit})\nFarad {0}\n", run::VERSION));
     Ok(())
 }
 
-fn config(flags: &Parsed) -> Result<(), String> {
+fn config(flags: &ParsedFlags) -> Result<(), String> {
     let loaded = load(flags, true).map_err(|error| {
         format!("config: {error}. To generate a valid configuration file run `kapacitord config > kapacitor.generated.conf`.")
     })?;
@@ -220,7 +220,7 @@ fn is_about_unavailable_file(error: &str) -> bool {
     ["no such file or directory", "permission denied"].iter().any(|cause| error.contains(cause))
 }
 
-fn restore(flags: &Parsed) -> Result<(), String> {
+fn restore(flags: &ParsedFlags) -> Result<(), String> {
     let loaded = load(flags, false).map_err(|error| format!("restore: parse config: {error}"))?;
     let file = &flags.rest[0];
     let dir = &loaded.config.data_dir;
@@ -230,7 +230,7 @@ fn restore(flags: &Parsed) -> Result<(), String> {
     Ok(())
 }
 
-fn downgrade(_: &Parsed) -> Result<(), String> {
+fn downgrade(_: &ParsedFlags) -> Result<(), String> {
     let text = "downgrade: there is nothing to convert, because this server never changes the database of a Kapacitor.
 To go back, stop this server and start Kapacitor with its old data directory. To carry over what you have defined since, use
 kapacitor export and apply: see \"Go back\" in docs/manual/start/migrate-from-kapacitor.md.
@@ -238,7 +238,7 @@ For a Kapacitor before 1.7, convert the database with the kapacitord of the late
     Err(text.to_owned())
 }
 
-fn serve(flags: &Parsed) -> Result<(), String> {
+fn serve(flags: &ParsedFlags) -> Result<(), String> {
     let mut loaded = load(flags, false).map_err(|error| format!("run: parse config: {error}"))?;
     if flags.on("check") {
         return run::check(&loaded.config).map_err(|error| format!("run: {error}"));
@@ -264,7 +264,7 @@ fn serve(flags: &Parsed) -> Result<(), String> {
         .map_err(|error| format!("run: {error}"))
 }
 
-fn load(flags: &Parsed, paths_at_home: bool) -> Result<Loaded, Error> {
+fn load(flags: &ParsedFlags, paths_at_home: bool) -> Result<LoadedConfig, Error> {
     let given = |name: &str| Some(flags.text(name)).filter(|value| !value.is_empty());
     let flag = given("config").map(PathBuf::from);
     let home = std::env::var_os("HOME").map(PathBuf::from);

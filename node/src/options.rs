@@ -3,7 +3,7 @@
 use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
-use engine::{Alone, ClusterOptions, Configure, Configured, Scalers};
+use engine::{ClusterOptions, ConfiguredServices, IsolationOptions, Scalers, ServiceFactory};
 use handler::{Endpoint, Services};
 use influx::{Credentials, MetaNode};
 use limits::{Failure, MemoryBudget, MemoryPlan, Share};
@@ -55,7 +55,7 @@ pub fn engine(
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);
     options.cluster = cluster(config)?;
-    options.alone = isolation(config, &server, disabled);
+    options.isolation = isolation(config, &server, disabled);
 
     let disabled = Services::parse_disabled(disabled)?;
     if !config.http.auth_enabled {
@@ -67,7 +67,7 @@ pub fn engine(
     options.recordings_bytes_max = config.replay.size_max.0;
 
     let own_paths = [data_dir.own_paths(), vec![options.recordings_dir.clone()]].concat();
-    options.configure = Configure::new(move |config, server| {
+    options.configure = ServiceFactory::new(move |config, server| {
         configured(config, server, &disabled, &own_paths).map_err(Failure::Permanent)
     });
     options.set(options.configure.call(config, &server)?);
@@ -97,7 +97,7 @@ fn configured(
     server: &pipeline::Server,
     disabled: &BTreeSet<String>,
     own_paths: &[PathBuf],
-) -> Result<Configured, String> {
+) -> Result<ConfiguredServices, String> {
     scraper::check(config)?;
     let services = Services {
         disabled: disabled.clone(),
@@ -118,7 +118,12 @@ fn configured(
         namespaces: crate::scalers::namespaces(config),
         ..server.clone()
     };
-    Ok(Configured { server, services, influx: influx(config)?, scalers: crate::scalers::all(config)? })
+    Ok(ConfiguredServices {
+        server,
+        services,
+        influx: influx(config)?,
+        scalers: crate::scalers::all(config)?,
+    })
 }
 
 /// The share of the input budget for scrape responses. It is never zero, because scrapers may be added at run time.
@@ -128,7 +133,7 @@ pub fn scraped_bytes_max(config: &Config) -> u64 {
 }
 
 /// The options for continuing without quorum. `None` for a standalone server or a witness.
-fn isolation(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<Alone> {
+fn isolation(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<IsolationOptions> {
     let cluster = &config.cluster;
     let is_witness = cluster.roles.iter().any(|role| role == engine::WITNESS);
     if !cluster.enabled || is_witness {
@@ -146,21 +151,21 @@ fn isolation(config: &Config, server: &pipeline::Server, disabled: &str) -> Opti
         let mut options = engine(&own, data_dir, server.clone(), &disabled).map_err(Failure::Permanent)?;
         let configure = options.configure.clone();
 
-        options.configure = Configure::new(move |config, server| {
+        options.configure = ServiceFactory::new(move |config, server| {
             let mut config = config.clone();
             // The isolated engine gets its points through this member, so it must not subscribe as well.
             for section in &mut config.influxdb {
                 section.disable_subscriptions = true;
             }
             let scalers = Scalers::refusing("this member has no quorum: others may scale at the same time");
-            Ok(Configured { scalers, ..configure.call(&config, server)? })
+            Ok(ConfiguredServices { scalers, ..configure.call(&config, server)? })
         });
 
         options.set(options.configure.call(&own, &server)?);
         Ok(options)
     };
 
-    Some(Alone {
+    Some(IsolationOptions {
         after: (cluster.without_majority == WithoutMajority::Alone).then_some(cluster.alone_after),
         log_bytes_max: cluster.alone_bytes_max.0,
         options: Arc::new(options),

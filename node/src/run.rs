@@ -5,7 +5,7 @@ use crate::pidfile::Pidfile;
 use crate::signals::StopSignals;
 use crate::{logging, options, ports, predecessor};
 use api::load_dir::LoadDir;
-use config::{Config, Loaded};
+use config::{Config, LoadedConfig};
 use engine::Engine;
 use jobs::Jobs;
 use limits::Share;
@@ -37,12 +37,12 @@ const LOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// Runs the server until a signal stops it.
 pub fn run(
-    loaded: Loaded,
+    loaded: LoadedConfig,
     pidfile: Option<PathBuf>,
     cpu_profile: Option<PathBuf>,
     disabled: &str,
 ) -> Result<(), String> {
-    let Loaded { config, source, warnings } = loaded;
+    let LoadedConfig { config, source, warnings } = loaded;
     let log = logging::start(&config.logging)?;
     match &source {
         Some(path) => tracing::info!(path = %path.display(), "using configuration file"),
@@ -181,7 +181,7 @@ async fn serve(
         write_tracing: config.http.write_tracing,
         max_body_bytes: config.farad.max_body_bytes.0,
         partial_writes: config.farad.partial_writes,
-        answer_bytes_max: engine.options().memory.max(Share::Responses),
+        response_bytes_max: engine.options().memory.max(Share::Responses),
         client_limits: api::ClientLimits {
             connections: usize::try_from(config.http.max_connections_per_client).unwrap_or_default(),
             requests: u64::try_from(config.http.max_requests_per_client).unwrap_or_default(),

@@ -3,7 +3,7 @@
 use super::Command;
 use crate::session::{Failure, Session};
 use api_types::Acknowledgement;
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 pub(super) const ACK: Command = Command {
     name: "ack",
@@ -45,7 +45,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 }
 
 /// The matchers for each ID that was given, or once for all alerts that `-match` selects.
-pub(super) fn selections(given: &Parsed) -> Result<Vec<Vec<String>>, Failure> {
+pub(super) fn selections(given: &ParsedFlags) -> Result<Vec<Vec<String>>, Failure> {
     let matchers: Vec<String> = given.all("match").map(str::to_owned).collect();
     let quote = |id: &String| format!("id=\"{}\"", id.replace('\\', r"\\").replace('"', r#"\""#));
     if !given.rest.is_empty() {
@@ -58,7 +58,7 @@ pub(super) fn selections(given: &Parsed) -> Result<Vec<Vec<String>>, Failure> {
 }
 
 /// The value of `-author`, or the user.
-pub(super) fn author(session: &Session<'_>, given: &Parsed) -> String {
+pub(super) fn author(session: &Session<'_>, given: &ParsedFlags) -> String {
     let author = Some(given.text("author")).filter(|author| !author.is_empty());
     author.map_or_else(|| session.author(), str::to_owned)
 }

@@ -10,7 +10,7 @@ use super::{Command, JSON};
 use crate::client::BASE;
 use crate::go;
 use crate::session::{Failure, Session};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 pub(super) const ALERTS: Command = Command {
     name: "alerts",
@@ -128,7 +128,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn history(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let mut query = ["limit", "last", "start", "stop"].map(|name| (name, given.text(name))).to_vec();
     query.retain(|(_, value)| !value.is_empty());
     query.extend(given.rest.iter().map(|matcher| ("match", matcher.as_str())));

@@ -16,7 +16,7 @@ use crate::client::{Cause, ClientError};
 use crate::definition::{Definition, files, server, silence};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 const FILES: Flag = Flag {
     name: "f",
@@ -74,7 +74,7 @@ pub(super) enum Mode {
     Install,
 }
 
-fn run(session: &mut Session<'_>, given: &Parsed, mode: Mode) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &ParsedFlags, mode: Mode) -> Result<(), Failure> {
     if let Some(extra) = given.rest.first() {
         return Err(Failure::Arguments(format!("unexpected argument {extra}; specify files with -f")));
     }
@@ -86,7 +86,7 @@ fn run(session: &mut Session<'_>, given: &Parsed, mode: Mode) -> Result<(), Fail
 pub(super) fn apply(
     session: &mut Session<'_>,
     files: &[File],
-    given: &Parsed,
+    given: &ParsedFlags,
     mode: Mode,
 ) -> Result<(), Failure> {
     let definitions = read(session, files)?;
@@ -146,7 +146,7 @@ pub(super) fn apply(
 }
 
 /// The files that `-f` names.
-fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure> {
+fn find(session: &mut Session<'_>, given: &ParsedFlags) -> Result<Vec<File>, Failure> {
     let mut files = Vec::new();
     let mut ignored = Vec::new();
     for path in given.all("f") {
@@ -225,7 +225,7 @@ fn print_error(
 fn compare(
     session: &mut Session<'_>,
     definitions: Vec<Definition>,
-    given: &Parsed,
+    given: &ParsedFlags,
 ) -> Result<Vec<Change>, Failure> {
     let known: BTreeSet<(DefinitionKind, String)> =
         definitions.iter().map(|new| (new.kind, new.id.clone())).collect();
@@ -278,7 +278,7 @@ fn compare(
 fn prunable(
     session: &mut Session<'_>,
     mut known: BTreeSet<(DefinitionKind, String)>,
-    given: &Parsed,
+    given: &ParsedFlags,
 ) -> Result<Vec<Definition>, Failure> {
     let mut deleted = Vec::new();
     let in_files: BTreeSet<DefinitionKind> = known.iter().map(|(kind, _)| *kind).collect();
@@ -316,7 +316,11 @@ fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<
 
 /// The directory of the tables or silences that a pattern names, if the files do not manage them. They are then maintained
 /// in the console or by commands.
-fn unmanaged(pattern: &str, in_files: &BTreeSet<DefinitionKind>, given: &Parsed) -> Option<&'static str> {
+fn unmanaged(
+    pattern: &str,
+    in_files: &BTreeSet<DefinitionKind>,
+    given: &ParsedFlags,
+) -> Option<&'static str> {
     let named = pattern.split('/').next()?;
     let (directory, kind) = [("tables", DefinitionKind::Table), ("silences", DefinitionKind::Silence)]
         .into_iter()

@@ -11,7 +11,7 @@ use crate::dbrp;
 use crate::excerpt::Annotation;
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 const FLAGS: &[Flag] = &[
     Flag { name: "tick", kind: Kind::Text, doc: "Path to the TICKscript" },
@@ -120,7 +120,7 @@ pub(super) fn split<'a>(
     args: &'a [String],
     flags: &[Flag],
     missing: &str,
-) -> Result<(&'a str, Parsed), Failure> {
+) -> Result<(&'a str, ParsedFlags), Failure> {
     let (id, options) = match args.split_first() {
         Some((id, options)) if !id.starts_with('-') => (id, options),
         _ => return Err(Failure::Arguments(missing.to_owned())),
@@ -144,7 +144,7 @@ pub(super) fn read(path: &str) -> Result<String, Failure> {
 
 fn settings(
     session: &mut Session<'_>,
-    parsed: &Parsed,
+    parsed: &ParsedFlags,
     script: Option<&str>,
 ) -> Result<Map<String, Value>, Failure> {
     let mut settings = Map::new();

@@ -7,7 +7,7 @@ use super::{Command, JSON};
 use crate::client::{BASE, FLUX_TASKS, escape};
 use crate::session::{Failure, Session};
 use api_types::{FluxTaskChange, NewFluxTask};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 use reqwest::Method;
 use serde_json::{Value, json};
 use table::{print_table, text};
@@ -101,12 +101,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 }
 
 /// The first of some flags that is given.
-fn first<'g>(given: &'g Parsed, names: &[&str]) -> &'g str {
+fn first<'g>(given: &'g ParsedFlags, names: &[&str]) -> &'g str {
     names.iter().map(|name| given.text(name)).find(|text| !text.is_empty()).unwrap_or_default()
 }
 
 /// The ID of the task that the command is about.
-fn task_id(given: &Parsed) -> Result<&str, Failure> {
+fn task_id(given: &ParsedFlags) -> Result<&str, Failure> {
     let id = first(given, &["id", "i", "task-id"]);
     if id.is_empty() { Err(Failure::Arguments("Must specify a task with -id".to_owned())) } else { Ok(id) }
 }
@@ -116,7 +116,7 @@ fn path(task: &str) -> String {
 }
 
 /// The value of a flag that limits a list.
-fn limit(given: &Parsed, name: &str, usual: u32) -> Result<String, Failure> {
+fn limit(given: &ParsedFlags, name: &str, usual: u32) -> Result<String, Failure> {
     match given.text(name) {
         "" => Ok(usual.to_string()),
         text => match text.parse::<u32>() {
@@ -127,7 +127,7 @@ fn limit(given: &Parsed, name: &str, usual: u32) -> Result<String, Failure> {
 }
 
 /// The script in a file, in the argument, or on standard input.
-fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<String, Failure> {
+fn script(session: &Session<'_>, given: &ParsedFlags, words: &[&str]) -> Result<String, Failure> {
     let file = first(given, &["file", "f"]);
     let of_file = |path: &str| {
         files::read_given(path).map_err(|error| Failure::Failed(format!("cannot read {path}: {error}")))
@@ -144,13 +144,13 @@ fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<Strin
     }
 }
 
-fn create(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(), Failure> {
+fn create(session: &mut Session<'_>, given: &ParsedFlags, words: &[&str]) -> Result<(), Failure> {
     let request = NewFluxTask { flux: script(session, given, words)?, ..NewFluxTask::default() };
     let task = session.client.request(Method::POST, &format!("{BASE}{FLUX_TASKS}"), &request)?;
     print(session, task)
 }
 
-fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn list(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let id = first(given, &["id", "i", "task-id"]);
     if !id.is_empty() {
         let task = session.client.json(&path(id), &[])?;
@@ -165,7 +165,7 @@ fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     print(session, Value::Array(tasks))
 }
 
-fn update(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(), Failure> {
+fn update(session: &mut Session<'_>, given: &ParsedFlags, words: &[&str]) -> Result<(), Failure> {
     let path = path(task_id(given)?);
     let mut change = FluxTaskChange { status: given.text("status").to_owned(), ..FluxTaskChange::default() };
     if !words.is_empty() || !first(given, &["file", "f"]).is_empty() {
@@ -175,7 +175,7 @@ fn update(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(
     print(session, task)
 }
 
-fn delete(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn delete(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let path = path(task_id(given)?);
     let task = session.client.json(&path, &[])?;
     session.client.delete(&path)?;

@@ -6,7 +6,7 @@ use super::apply::{self, DRY_RUN, Mode, YES};
 use super::{Command, JSON};
 use crate::session::{Failure, Session};
 use config::load_dir::File;
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 use offline::library::{self, SETS, TABLE};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -73,7 +73,7 @@ fn template(name: &str) -> Result<File, Failure> {
     })
 }
 
-fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<(), Failure> {
+fn install(session: &mut Session<'_>, given: &ParsedFlags, names: &[&str]) -> Result<(), Failure> {
     let mut files = Vec::new();
     let mut templates = BTreeSet::from_iter(names.iter().copied());
     for set in SETS {

@@ -4,7 +4,7 @@ use api_types::{BatchRecording, QueryRecording, StreamRecording};
 
 use super::{Command, jobs};
 use crate::session::{Failure, Session};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task whose data is recorded" };
 const NO_WAIT: Flag =
@@ -83,7 +83,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     }
 }
 
-fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn stream(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let id = given.text("recording-id").to_owned();
     let task = needed(given, "task")?;
     let duration = given.text("duration");
@@ -102,7 +102,7 @@ fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     jobs::run(session, "recordings/stream", &request, given.on("no-wait")).map(drop)
 }
 
-fn batch(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn batch(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let id = given.text("recording-id").to_owned();
     let task = needed(given, "task")?;
     let (start, stop) = range(session, given)?;
@@ -110,7 +110,7 @@ fn batch(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     jobs::run(session, "recordings/batch", &request, given.on("no-wait")).map(drop)
 }
 
-fn query(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+fn query(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let request = QueryRecording {
         id: given.text("recording-id").to_owned(),
         r#type: needed(given, "type")?,
@@ -121,7 +121,7 @@ fn query(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 }
 
 /// Reads flags, and refuses anything after them.
-pub(super) fn only_flags(flags: &[Flag], args: &[String]) -> Result<Parsed, Failure> {
+pub(super) fn only_flags(flags: &[Flag], args: &[String]) -> Result<ParsedFlags, Failure> {
     let given = flags::parse(flags, args)?;
     match given.rest.first() {
         None => Ok(given),
@@ -129,7 +129,7 @@ pub(super) fn only_flags(flags: &[Flag], args: &[String]) -> Result<Parsed, Fail
     }
 }
 
-pub(super) fn needed(given: &Parsed, name: &str) -> Result<String, Failure> {
+pub(super) fn needed(given: &ParsedFlags, name: &str) -> Result<String, Failure> {
     match given.text(name) {
         "" => Err(Failure::Arguments(format!("must provide -{name}"))),
         text => Ok(text.to_owned()),
@@ -137,7 +137,7 @@ pub(super) fn needed(given: &Parsed, name: &str) -> Result<String, Failure> {
 }
 
 /// The start and the stop that `-start`, `-stop` and `-past` give. The stop may be empty.
-pub(super) fn range(session: &Session<'_>, given: &Parsed) -> Result<(String, String), Failure> {
+pub(super) fn range(session: &Session<'_>, given: &ParsedFlags) -> Result<(String, String), Failure> {
     let start = match (given.text("start"), given.text("past")) {
         ("", "") => return Err(Failure::Arguments("must set one of -start or -past".to_owned())),
         ("", past) => jobs::text(session.surroundings.now.checked_sub(jobs::duration(past)?))?,

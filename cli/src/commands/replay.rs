@@ -8,7 +8,7 @@ use super::{Command, jobs};
 use crate::client::decode;
 use crate::go;
 use crate::session::{Failure, Session};
-use gofmt::flags::{Flag, Kind, Parsed};
+use gofmt::flags::{Flag, Kind, ParsedFlags};
 
 /// Effects that are printed.
 const SHOWN_MAX: usize = 50;
@@ -80,7 +80,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     replay(session, "replays", &request, given.on("no-wait"))
 }
 
-pub(super) fn clock(given: &Parsed) -> String {
+pub(super) fn clock(given: &ParsedFlags) -> String {
     String::from(if given.on("real-clock") { "real" } else { "fast" })
 }
 

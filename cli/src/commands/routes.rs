@@ -7,7 +7,7 @@ use crate::definition::{Definition, server};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use config::load_dir;
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 use model::TagSet;
 use std::path::Path;
 
@@ -92,7 +92,7 @@ fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), 
     Ok(writeln!(session.out, "{result}")?)
 }
 
-fn test(session: &mut Session<'_>, given: &Parsed, labels: &[&str]) -> Result<(), Failure> {
+fn test(session: &mut Session<'_>, given: &ParsedFlags, labels: &[&str]) -> Result<(), Failure> {
     let labels: Result<Vec<_>, _> = labels.iter().map(|label| routing::parse_label(label)).collect();
     let labels = TagSet::new(labels.map_err(Failure::Arguments)?);
     let routes = match given.text("file") {

@@ -12,8 +12,8 @@ use line::Precision;
 use offline::input::{Progress, Source};
 use offline::suite::busiest;
 use offline::{
-    Columns, Error, Fact, Happened, Listener, Places, Prepared, Run, Script, ScriptError, Setup, Watched,
-    What, failures, functions,
+    Columns, Error, Fact, Listener, Observation, Places, PreparedTask, Run, Script, ScriptError, Setup,
+    TaskOutput, WatchList, failures, functions,
 };
 use serde_json::{Map, Value, json};
 
@@ -27,7 +27,7 @@ use crate::interrupt::interrupted;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 /// The minimum time between two progress updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
@@ -123,7 +123,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         tags: given.all("tag").map(str::to_owned).collect(),
     };
     let nodes: Vec<String> = given.all("node").map(str::to_owned).collect();
-    let watched = Watched { leaves: nodes.is_empty(), nodes, conditions: false };
+    let watched = WatchList { leaves: nodes.is_empty(), nodes, conditions: false };
     let prepared = script.prepare(&watched).map_err(|wrong| failure(session, Error::Script(wrong)))?;
 
     let now = i64::try_from(session.surroundings.now.as_nanosecond()).unwrap_or_default();
@@ -167,7 +167,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             }
         }
 
-        let doubt = run.doubt(precision).filter(|_| refused.is_none());
+        let doubt = run.input_warning(precision).filter(|_| refused.is_none());
         run.finish()?;
         Ok((doubt, refused))
     });
@@ -219,7 +219,7 @@ fn standard_input(input: Option<&std::fs::File>) -> Result<Source, String> {
 }
 
 /// Reads a script and what the options give it.
-pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> Result<Script, Failure> {
+pub(super) fn script(session: &mut Session<'_>, path: &str, given: &ParsedFlags) -> Result<Script, Failure> {
     let mut script = Script::read(path, |file| files::read_given(file)).map_err(Failure::Failed)?;
     let pairs = given.all("dbrp").map(|text| {
         let pair = dbrp::parse(text).map_err(|why| {
@@ -257,15 +257,15 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
     Ok(script)
 }
 
-pub(super) fn setup(session: &Session<'_>, given: &Parsed) -> Setup {
+pub(super) fn setup(session: &Session<'_>, given: &ParsedFlags) -> Setup {
     let places = match given.text("sideload") {
         "" => Places::Source,
-        directory => Places::Folder(directory.into()),
+        directory => Places::Directory(directory.into()),
     };
     Setup { zone: session.surroundings.zone.clone(), places, ..Setup::default() }
 }
 
-pub(super) fn precision(given: &Parsed) -> Result<Precision, Failure> {
+pub(super) fn precision(given: &ParsedFlags) -> Result<Precision, Failure> {
     match given.text("precision") {
         text @ ("" | "ns" | "n" | "u" | "ms" | "s" | "m" | "h") => Ok(Precision::parse(text)),
         other => Err(Failure::Arguments(format!(
@@ -299,11 +299,11 @@ struct PrintingListener<'p, 'a> {
     printer: &'p RefCell<Printer<'a>>,
     /// The script.
     text: &'p str,
-    prepared: &'p Prepared,
+    prepared: &'p PreparedTask,
 }
 
 impl Listener for PrintingListener<'_, '_> {
-    fn happened(&mut self, output: Happened) -> bool {
+    fn happened(&mut self, output: Observation) -> bool {
         self.printer.borrow_mut().print(&output)
     }
 
@@ -339,11 +339,11 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     /// Returns false if nobody reads the output any more.
-    fn print(&mut self, happened: &Happened) -> bool {
+    fn print(&mut self, happened: &Observation) -> bool {
         match happened.what {
-            What::Event(_) => self.alerts += 1,
+            TaskOutput::Event(_) => self.alerts += 1,
             // The event is already printed; its deliveries would only repeat it.
-            What::Delivery(_) => return true,
+            TaskOutput::Delivery(_) => return true,
             _ => self.results += 1,
         }
 
@@ -383,31 +383,33 @@ fn time(time: model::Time) -> String {
     Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_string()
 }
 
-fn in_text(happened: &Happened) -> String {
+fn in_text(happened: &Observation) -> String {
     let what = match &happened.what {
-        What::Event(event) => format!("{} {}", event.state.level, event.state.message),
-        What::Delivery(delivery) => delivery.handler.kind.to_string(),
-        What::Result(fact) => fact.to_string(),
-        What::Written { to, lines, .. } => format!("to {to}: {}", lines.trim_end()),
-        What::Posted { url, body } => format!("to {url}: {}", body.trim_end()),
-        What::Logged(text) => text.clone(),
-        What::Scaled { resource, replicas: (from, to) } => format!("{resource} from {from} to {to} replicas"),
+        TaskOutput::Event(event) => format!("{} {}", event.state.level, event.state.message),
+        TaskOutput::Delivery(delivery) => delivery.handler.kind.to_string(),
+        TaskOutput::Result(fact) => fact.to_string(),
+        TaskOutput::Written { to, lines, .. } => format!("to {to}: {}", lines.trim_end()),
+        TaskOutput::Posted { url, body } => format!("to {url}: {}", body.trim_end()),
+        TaskOutput::Logged(text) => text.clone(),
+        TaskOutput::Scaled { resource, replicas: (from, to) } => {
+            format!("{resource} from {from} to {to} replicas")
+        }
     };
     format!("{} {} {}", time(happened.time), happened.node, escape(&what, Lines::One))
 }
 
-fn in_json(happened: &Happened) -> Value {
+fn in_json(happened: &Observation) -> Value {
     let (kind, what) = match &happened.what {
-        What::Event(event) => {
+        TaskOutput::Event(event) => {
             let event = alert_types::event_json(event, event.previous_level);
             ("event", serde_json::from_slice(&event).unwrap_or_default())
         }
-        What::Delivery(delivery) => ("delivery", json!(&*delivery.handler.kind)),
-        What::Result(fact) => ("result", point(fact)),
-        What::Written { to, lines, .. } => ("written", json!({"to": to, "lines": lines})),
-        What::Posted { url, body } => ("posted", json!({"url": url, "body": body})),
-        What::Logged(text) => ("log", json!(text)),
-        What::Scaled { resource, replicas: (from, to) } => {
+        TaskOutput::Delivery(delivery) => ("delivery", json!(&*delivery.handler.kind)),
+        TaskOutput::Result(fact) => ("result", point(fact)),
+        TaskOutput::Written { to, lines, .. } => ("written", json!({"to": to, "lines": lines})),
+        TaskOutput::Posted { url, body } => ("posted", json!({"url": url, "body": body})),
+        TaskOutput::Logged(text) => ("log", json!(text)),
+        TaskOutput::Scaled { resource, replicas: (from, to) } => {
             ("scaled", json!({"resource": resource, "from": from, "to": to}))
         }
     };

@@ -15,7 +15,7 @@ use super::run::excerpt;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::tickfmt::replace;
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 /// How often `-watch` checks the files for changes.
 const FILE_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -77,7 +77,7 @@ struct Tests<'a> {
     paths: Vec<PathBuf>,
     pattern: Option<Regex>,
     timeout: Option<Duration>,
-    given: &'a Parsed,
+    given: &'a ParsedFlags,
     /// The files that the last run read, which `-watch` monitors.
     files: Vec<PathBuf>,
 }

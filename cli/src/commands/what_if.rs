@@ -6,14 +6,14 @@ use jiff::tz::TimeZone;
 use jiff::{SpanRound, Timestamp, Unit};
 use offline::{Data, Past, what_if};
 use serde_json::{Value, json};
-use timeline::{Compared, Difference, Episode, compare, svg};
+use timeline::{AlertComparison, Difference, Episode, compare, svg};
 
 use super::record::{PAST, START, STOP};
 use super::run::{CONFIG, DBRP, PRECISION, SIDELOAD, VARS, failure, precision, script, setup};
 use super::{Command, JSON, jobs};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
-use gofmt::flags::{self, Flag, Kind, Parsed};
+use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 const INFLUXDB: Flag = Flag {
     name: "influxdb",
@@ -88,7 +88,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn past(session: &Session<'_>, url: &str, given: &Parsed) -> Result<Past, Failure> {
+fn past(session: &Session<'_>, url: &str, given: &ParsedFlags) -> Result<Past, Failure> {
     let now = session.surroundings.now;
     let time = |name: &str| {
         let text = given.text(name);
@@ -111,8 +111,8 @@ fn past(session: &Session<'_>, url: &str, given: &Parsed) -> Result<Past, Failur
     Ok(Past { url: url.to_owned(), start: nanos(start), stop: nanos(stop) })
 }
 
-fn print(session: &mut Session<'_>, compared: &[Compared], zone: &TimeZone) -> Result<(), Failure> {
-    let differing: Vec<&Compared> =
+fn print(session: &mut Session<'_>, compared: &[AlertComparison], zone: &TimeZone) -> Result<(), Failure> {
+    let differing: Vec<&AlertComparison> =
         compared.iter().filter(|alert| alert.difference != Difference::Same).collect();
     let same = compared.len() - differing.len();
     if differing.is_empty() {
@@ -162,7 +162,7 @@ fn in_text(episode: &Episode, zone: &TimeZone) -> String {
     format!("{} {from} {length}", episode.level_text())
 }
 
-fn in_json(compared: &Compared) -> Value {
+fn in_json(compared: &AlertComparison) -> Value {
     let episode = |episode: &Option<Episode>| {
         episode.as_ref().map(|episode| {
             json!({

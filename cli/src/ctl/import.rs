@@ -96,7 +96,7 @@ fn import_object(
 ) -> Result<(&'static str, String, Outcome), ImportError> {
     let client = &session.client;
     let (kind, id, imported) = match object {
-        Object::Left { kind, id, why } => {
+        Object::NotImported { kind, id, why } => {
             // The server already has the recording if the user has copied its file.
             let is_known = kind == "recording"
                 && client

@@ -162,7 +162,7 @@ fn stored(file: &str) -> Result<predecessor::Topics, Box<dyn std::error::Error>>
     objects::each::<Box<dyn std::error::Error>>(&Bolt::open(Path::new(file))?, &mut |object| {
         match object {
             Object::Events { topic, events } => topics.push((topic, events)),
-            Object::Left { kind: kind @ ("topic" | "event"), id, why } => {
+            Object::NotImported { kind: kind @ ("topic" | "event"), id, why } => {
                 return Err(format!("{kind} {id:?}: {why}; start Kapacitor, and give its URL instead").into());
             }
             _ => {}

@@ -67,7 +67,7 @@ impl TestDir {
 }
 
 impl Exporter {
-    pub fn get(&self, path: &str) -> http::Answer {
+    pub fn get(&self, path: &str) -> http::Response {
         http::request(self.address, "GET", path, "", LIMIT).expect("a response")
     }
 

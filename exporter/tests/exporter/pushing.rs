@@ -140,9 +140,9 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
     {
         let mut script = offline::Script::of_task(&format!("{id}.yaml"), text, |_| unreachable!()).unwrap();
         script.vars.insert("pending".into(), "0s".into());
-        let prepared = script.prepare(&offline::Watched::default()).unwrap();
-        let listen = |happened: offline::Happened| {
-            if let offline::What::Event(event) = happened.what {
+        let prepared = script.prepare(&offline::WatchList::default()).unwrap();
+        let listen = |happened: offline::Observation| {
+            if let offline::TaskOutput::Event(event) = happened.what {
                 messages.push(event.state.message.clone());
             }
             true

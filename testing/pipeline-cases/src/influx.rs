@@ -3,7 +3,7 @@
 use flate2::read::GzDecoder;
 use model::{Column, Name, TagSet, Value};
 use pipeline::node::Influx;
-use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
+use pipeline::nodes::influxdb_out::{self, RejectedPoints};
 use pipeline::nodes::query::response::{End, Part, Series};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -58,8 +58,8 @@ pub fn encode_response(what: &Influx, status: u16, body: &[u8]) -> Result<(bool,
             Ok((part.end != End::More, part.encode()))
         }
         Influx::Write { .. } | Influx::CreateDatabase { .. } | Influx::Dropped { .. } => {
-            let refused = || Refused::all(String::from_utf8_lossy(body).into_owned());
-            Ok((true, answer_bytes(&if status < 300 { Ok(()) } else { Err(refused()) })))
+            let refused = || RejectedPoints::all(String::from_utf8_lossy(body).into_owned());
+            Ok((true, influxdb_out::encode_response(&if status < 300 { Ok(()) } else { Err(refused()) })))
         }
     }
 }

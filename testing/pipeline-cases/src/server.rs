@@ -11,16 +11,16 @@ use line::{Builder, Limits, Parser, Precision, SeriesIndex};
 use model::codec::{self, Decoder};
 use model::{Entry, Event, Level, Name, SourceRun, Time};
 use pipeline::checkpoint::SavedTask;
-use pipeline::compile::{Compiled, compile_with};
-use pipeline::endpoint::Shown;
+use pipeline::compile::{CompiledScript, compile_with};
+use pipeline::endpoint::EndpointRow;
 use pipeline::memory::Limit;
-use pipeline::node::{Answer, Call, Log, Request};
+use pipeline::node::{Call, Log, NodeResponse, Request};
 use pipeline::nodes::autoscale;
 use pipeline::nodes::deadman;
-use pipeline::nodes::http_post::{Endpoint, answer_bytes};
+use pipeline::nodes::http_post::{Endpoint, encode_response};
 use pipeline::nodes::sideload::Content;
 use pipeline::reload::{kept_nodes, kept_placement};
-use pipeline::task::{AlertTopics, Restored};
+use pipeline::task::{AlertTopics, RestoredLevels};
 use pipeline::{Effects, Shard, Task};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ pub enum Error {
 }
 
 /// Compiles a script as the server does, with all alert handlers and some user-defined functions.
-pub fn compile(script: &str) -> Result<Compiled, String> {
+pub fn compile(script: &str) -> Result<CompiledScript, String> {
     let describe = |diagnostic: tick::Diagnostic| diagnostic.one_line(script);
     let program = tick::parse(script).map_err(describe)?;
     let deadman = deadman::Settings::default();
@@ -193,7 +193,7 @@ impl Server {
     fn start_task(script: &str, task: Arc<Task>, shards: u32, memory: Option<Limit>) -> Server {
         let start_shard = |number| {
             let mut shard = empty(number, shards).with_memory(memory);
-            shard.start(task.clone(), script.as_bytes().into(), Restored::default());
+            shard.start(task.clone(), script.as_bytes().into(), RestoredLevels::default());
             ShardSlot { shard, decoder: Decoder::new(), store: Store::default() }
         };
 
@@ -310,24 +310,24 @@ impl Server {
         let unreadable = |why| Error::Response { node: node.to_owned(), why };
 
         let (last, bytes) = match &pending.request {
-            Request::Post { .. } => (true, answer_bytes(status, body)),
+            Request::Post { .. } => (true, encode_response(status, body)),
             Request::Influx { what, .. } => {
                 influx::encode_response(what, status, body).map_err(unreadable)?
             }
             Request::Agent { .. } => agent::encode_response(body).map_err(unreadable)?,
             Request::Scale { .. } => {
                 let text = String::from_utf8_lossy(body).into_owned();
-                (true, autoscale::answer_bytes(&text.parse().map_err(|_| text)))
+                (true, autoscale::encode_response(&text.parse().map_err(|_| text)))
             }
         };
         let call = if last { self.seen.pending_calls.remove(call) } else { pending.clone() };
         let id = (call.identity.index, call.identity.sequence);
-        let response = Answer { task: call.task, node: call.node, call: id, last, bytes };
+        let response = NodeResponse { task: call.task, node: call.node, call: id, last, bytes };
 
         self.entry += 1;
         let at = call.identity.shard as usize;
         let mut effects = Effects::default();
-        self.shards[at].shard.answer(self.entry, self.clock, &response, &mut effects);
+        self.shards[at].shard.apply_response(self.entry, self.clock, &response, &mut effects);
         self.take(at, effects)
     }
 
@@ -340,9 +340,9 @@ impl Server {
         let content = Content::of_places(json.as_bytes(), &sideload.keys).map_err(wrong)?;
         let task = TASK.into();
         let node = sideload.node.clone();
-        let response = Answer { task, node, call: (0, 0), last: true, bytes: content.encode() };
+        let response = NodeResponse { task, node, call: (0, 0), last: true, bytes: content.encode() };
         let clock = self.clock;
-        self.moment(|shard, entry, effects| shard.answer(entry, clock, &response, effects))
+        self.moment(|shard, entry, effects| shard.apply_response(entry, clock, &response, effects))
     }
 
     /// Runs something in every shard at the same time.
@@ -425,7 +425,7 @@ impl Server {
     /// Stops the task and starts it with empty state.
     pub fn start_again(&mut self) {
         for slot in &mut self.shards {
-            slot.shard.start(self.task.clone(), self.script.as_bytes().into(), Restored::default());
+            slot.shard.start(self.task.clone(), self.script.as_bytes().into(), RestoredLevels::default());
         }
     }
 
@@ -445,7 +445,7 @@ impl Server {
                 (entry, clock),
                 task.clone(),
                 script.as_bytes().into(),
-                Restored::default(),
+                RestoredLevels::default(),
                 effects,
             );
         })
@@ -475,7 +475,7 @@ impl Server {
     }
 
     /// The levels that the alerts of a task find in their topics.
-    fn restored(&self, task: &Task) -> Restored {
+    fn restored(&self, task: &Task) -> RestoredLevels {
         let of_alert = |alert: &AlertTopics| {
             let topics = [&alert.named, &alert.anonymous].into_iter().flatten();
             let events =
@@ -483,7 +483,7 @@ impl Server {
             let events = events.map(|state| (state.id.clone(), (state.level, state.time)));
             (alert.node.clone(), events.collect())
         };
-        Restored(task.alerts.iter().map(of_alert).collect())
+        RestoredLevels(task.alerts.iter().map(of_alert).collect())
     }
 
     /// Moves the state to another number of shards, unless a call is unanswered or the case counts on one shard's buffer.
@@ -574,7 +574,7 @@ impl Server {
 
     fn endpoint(&self, node: usize) -> String {
         let shown = self.shards.iter().filter_map(|slot| slot.shard.show(TASK, node));
-        let mut shown: Vec<Shown> = shown.flatten().collect();
+        let mut shown: Vec<EndpointRow> = shown.flatten().collect();
         // Groups that ticks made in one moment have no order among shards.
         shown.sort_by_cached_key(|shown| (shown.since, endpoint_json(std::slice::from_ref(&shown.row))));
         let rows: Vec<_> = shown.into_iter().map(|shown| shown.row).collect();
@@ -600,7 +600,7 @@ fn call_lines(call: &Call) -> Vec<String> {
         Request::Influx { cluster, what } => return named(influx::lines(cluster, what)),
         Request::Agent { function, what } => return named(agent::lines(function, what)),
         Request::Scale { resource, change } => {
-            let to = format!("{}/{resource}", resource.platform.table());
+            let to = format!("{}/{resource}", resource.platform.section());
             let change = change.as_ref();
             return named(vec![match change {
                 Some((old, new)) => format!("scale {to} {old} -> {new}"),
@@ -633,12 +633,12 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
     let mut published = topics.publish(
         alerting::Order::Shard,
         &[Arc::new(event.clone())],
-        alerting::Terms { now, limits: Default::default() },
+        alerting::ApplyContext { now, limits: Default::default() },
     );
     topics.delivered(&Vec::from_iter(published.deliveries.iter().map(|delivery| delivery.id)), 0, now);
 
     let decision = published.decisions.remove(0);
-    if !matches!(decision.reason, alerting::Reason::Taken | alerting::Reason::NoTopic) {
+    if !matches!(decision.reason, alerting::Disposition::Accepted | alerting::Disposition::NoTopic) {
         return None;
     }
 

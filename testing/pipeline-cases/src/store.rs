@@ -1,6 +1,6 @@
 //! Keeps checkpoints in memory.
 
-use pipeline::checkpoint::{Each, Error, Sink, Source};
+use pipeline::checkpoint::{Error, Sink, Source, Visitor};
 use std::collections::BTreeMap;
 
 /// Keys and values of one shard's checkpoint.
@@ -28,7 +28,7 @@ impl Sink for Store {
 }
 
 impl Source for Store {
-    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error> {
+    fn scan(&self, prefix: &[u8], visit: Visitor<'_>) -> Result<(), Error> {
         let from = self.0.range(prefix.to_vec()..);
         for (key, value) in from.take_while(|(key, _)| key.starts_with(prefix)) {
             visit(key, value)?;

@@ -1,11 +1,11 @@
 //! Node numbers, edges and their order in DOT are those of Kapacitor. `numbering.tsv` has scripts
 //! with the nodes and edges that Kapacitor 1.5.7 shows for each, in order.
 
-use pipeline::graph::{DotView, Figures};
+use pipeline::graph::{DotView, GraphStats};
 
 struct NoStats;
 
-impl Figures for NoStats {
+impl GraphStats for NoStats {
     fn throughput(&self) -> String {
         "0.00 points/s".into()
     }

@@ -10,8 +10,7 @@ static PEAK: AtomicIsize = AtomicIsize::new(0);
 static TOTAL: AtomicIsize = AtomicIsize::new(0);
 
 /// The allocator.
-#[deprecated = "RENAME Counting CountingAllocator"]
-pub struct Counting;
+pub struct CountingAllocator;
 
 /// Keeps the other tests of the binary, which must also call this, from running while the guard lives.
 pub async fn exclusive() -> MutexGuard<'static, ()> {
@@ -42,7 +41,7 @@ pub fn peak() -> isize {
 }
 
 // SAFETY: every call goes to the system's allocator unchanged.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let live = LIVE.fetch_add(layout.size() as isize, Relaxed) + layout.size() as isize;
         PEAK.fetch_max(live, Relaxed);

@@ -42,7 +42,7 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
     });
 
     let mut written = true;
-    while !stop::asked() {
+    while !stop::is_requested() {
         let time = wait_for_next_second();
         let line =
             format!("requests,host={host},replicaset={replicaset} value={}i {time}", requests.load(Relaxed));

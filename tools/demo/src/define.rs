@@ -47,7 +47,7 @@ pub fn define(flags: &Arguments) -> Result<(), String> {
             Err(_) => stop::pause_until(Instant::now() + RETRY_DELAY),
         }
 
-        if stop::asked() {
+        if stop::is_requested() {
             return Err("stopped before the task was defined".to_owned());
         }
     }

@@ -29,7 +29,7 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
     let mut burst = burst::Burst::new();
 
     say(&format!("Writing CPU and memory of {host} once a second, to each member in turn."));
-    while !stop::asked() {
+    while !stop::is_requested() {
         let begun = Instant::now();
         burst.step();
         if let Some(sample) = sample::take(&mut cpu) {

@@ -39,7 +39,7 @@ pub fn receive(flags: &Arguments) -> Result<(), String> {
 
     let recent_keys = Arc::new(Mutex::new(RecentKeys::default()));
     let open = Arc::new(AtomicUsize::new(0));
-    while !stop::asked() {
+    while !stop::is_requested() {
         match listener.accept() {
             Ok((stream, _)) => start(stream, &recent_keys, &open),
             Err(_) => stop::pause_until(Instant::now() + Duration::from_millis(20)),

@@ -30,7 +30,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
     let host = sample::host()?;
     let mut cpu = sample::Cpu::default();
     let mut burst = burst::Burst::new();
-    while !stop::asked() {
+    while !stop::is_requested() {
         let begun = Instant::now();
         server.check()?;
         burst.step();

@@ -22,14 +22,13 @@ extern "C" fn on_signal(_: libc::c_int) {
 }
 
 /// A signal came.
-#[deprecated = "RENAME asked is_requested"]
-pub fn asked() -> bool {
+pub fn is_requested() -> bool {
     STOP.load(Ordering::Relaxed)
 }
 
 /// Waits until `end`, or until a signal comes.
 pub fn pause_until(end: Instant) {
-    while !asked() {
+    while !is_requested() {
         match end.checked_duration_since(Instant::now()) {
             Some(left) if !left.is_zero() => std::thread::sleep(left.min(POLL_INTERVAL)),
             _ => return,

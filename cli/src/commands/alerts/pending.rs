@@ -5,9 +5,9 @@ use crate::client::BASE;
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::PendingAlerts;
-use gofmt::flags::Parsed;
+use gofmt::flags::ParsedFlags;
 
-pub(super) fn run(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+pub(super) fn run(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     if given.on("history") || !given.rest.is_empty() || !given.text("level").is_empty() {
         return Err(Failure::Arguments("-pending takes only -limit and -json".to_owned()));
     }

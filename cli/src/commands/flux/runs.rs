@@ -4,7 +4,7 @@ use super::table::{print_table, text};
 use super::{first, limit, path, task_id};
 use crate::client::{BASE, FLUX_TASKS, escape};
 use crate::session::{Failure, Session};
-use gofmt::flags::Parsed;
+use gofmt::flags::ParsedFlags;
 use serde_json::{Value, json};
 
 fn run_path(task: &str, run: &str) -> String {
@@ -12,14 +12,14 @@ fn run_path(task: &str, run: &str) -> String {
 }
 
 /// The runs of a task that the flags ask for.
-fn find(session: &Session<'_>, given: &Parsed, task: &str, limit: &str) -> Result<Vec<Value>, Failure> {
+fn find(session: &Session<'_>, given: &ParsedFlags, task: &str, limit: &str) -> Result<Vec<Value>, Failure> {
     let times = [("afterTime", given.text("after")), ("beforeTime", given.text("before"))];
     let mut query = vec![("limit", limit)];
     query.extend(times.into_iter().filter(|(_, time)| !time.is_empty()));
     Ok(session.client.array(&format!("{}/runs", path(task)), "runs", &query)?)
 }
 
-pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+pub fn list(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let task = task_id(given)?;
     let run = first(given, &["run-id", "r"]);
     let runs = match run {
@@ -36,7 +36,7 @@ pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     print_table(session, headers, runs.iter().map(|run| members.map(|member| text(run, member))))
 }
 
-pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+pub fn logs(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let task = task_id(given)?;
     let run = first(given, &["run-id", "r"]);
     let base = if run.is_empty() { path(task) } else { run_path(task, run) };
@@ -50,7 +50,7 @@ pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     print_table(session, ["RunID", "Time", "Message"], rows)
 }
 
-pub fn retry(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+pub fn retry(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     match first(given, &["run-id", "r"]) {
         "" => Err(Failure::Arguments("Must specify a run with -run-id".to_owned())),
         run => retry_run(session, task_id(given)?, run),
@@ -62,7 +62,7 @@ fn retry_run(session: &mut Session<'_>, task: &str, run: &str) -> Result<(), Fai
     Ok(writeln!(session.out, "Retry for task {task}'s run {run} queued as run {}.", text(&new, "id"))?)
 }
 
-pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+pub fn retry_failed(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {
     let tasks = match first(given, &["id", "i", "task-id"]) {
         "" => {
             let query = [("limit", &*limit(given, "task-limit", 100)?)];

@@ -1,6 +1,6 @@
 //! Acknowledgements: somebody takes care of an alert, so it is not repeated until its level changes.
 
-use crate::Error;
+use crate::DefinitionError;
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,9 +19,9 @@ pub struct Ack {
     pub deliveries: BTreeMap<Name, u64>,
 }
 
-pub fn check(author: &str, comment: &str) -> Result<(), Error> {
+pub fn check(author: &str, comment: &str) -> Result<(), DefinitionError> {
     if author.len() > AUTHOR_BYTES_MAX || comment.len() > COMMENT_BYTES_MAX {
-        return Err(Error::Silence(format!(
+        return Err(DefinitionError::Silence(format!(
             "the author is limited to {AUTHOR_BYTES_MAX} bytes and the comment to {COMMENT_BYTES_MAX}"
         )));
     }

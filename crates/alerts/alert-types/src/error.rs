@@ -2,8 +2,7 @@
 
 /// The messages of the name checks are Kapacitor's own: clients compare them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[deprecated = "RENAME Error DefinitionError"]
-pub enum Error {
+pub enum DefinitionError {
     /// A topic's name holds something else than letters, digits and `- : . _`.
     #[error("handler topic must contain only letters, numbers, '-', '.' and '_'. {}", tick::quote(.0))]
     TopicName(String),

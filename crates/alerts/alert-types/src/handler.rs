@@ -1,7 +1,7 @@
 //! A handler's definition, compiled.
 
 use crate::role::{Role, repeat_interval};
-use crate::{Error, HandlerSpec, Matcher};
+use crate::{DefinitionError, HandlerSpec, MatchExpression};
 use model::{Event, Level, Time};
 use std::sync::Arc;
 
@@ -21,17 +21,17 @@ pub struct Handler {
 #[derive(Clone, Debug)]
 pub enum Matching {
     All,
-    Expression(Arc<Matcher>),
+    Expression(Arc<MatchExpression>),
     /// No event, because the expression cannot be read. The text says why.
     Broken(String),
 }
 
 impl Handler {
     /// Compiles the match expression.
-    pub fn new(spec: HandlerSpec) -> Result<Handler, Error> {
+    pub fn new(spec: HandlerSpec) -> Result<Handler, DefinitionError> {
         let matching = match spec.matching.as_str() {
             "" => Matching::All,
-            text => Matching::Expression(Arc::new(Matcher::compile(text)?)),
+            text => Matching::Expression(Arc::new(MatchExpression::compile(text)?)),
         };
         let role = Role::of(&spec)?;
         let repeat = repeat_interval(&spec)?;

@@ -51,8 +51,7 @@ const ERROR_BYTES_MAX: usize = 300;
 
 /// Deliveries to one handler that were dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Lost LostDelivery"]
-pub struct Lost {
+pub struct LostDelivery {
     pub topic: Name,
     pub handler: Name,
     pub count: u64,
@@ -61,7 +60,7 @@ pub struct Lost {
     pub error: String,
 }
 
-impl Lost {
+impl LostDelivery {
     /// False if an operator disabled or removed the handler.
     pub fn is_failure(&self) -> bool {
         !matches!(self.reason, DropReason::Disabled | DropReason::Removed)
@@ -121,7 +120,7 @@ pub struct History {
     /// Shared with responses that are being sent.
     changes: Table<u64, Arc<Change>>,
     /// By the number of the change whose event did not arrive.
-    lost: Table<u64, Vec<Lost>>,
+    lost: Table<u64, Vec<LostDelivery>>,
     /// By the number of the change.
     causes: Table<u64, Cause>,
     of_alert: foldhash::HashMap<Name, BTreeSet<u64>>,
@@ -145,12 +144,12 @@ impl History {
     }
 
     /// The deliveries of a change that were dropped.
-    pub fn lost(&self, number: u64) -> &[Lost] {
+    pub fn lost(&self, number: u64) -> &[LostDelivery] {
         self.lost.get(&number).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// The changes with deliveries that were dropped, the latest first.
-    pub fn with_losses(&self) -> impl Iterator<Item = (u64, &Change, &[Lost])> {
+    pub fn with_losses(&self) -> impl Iterator<Item = (u64, &Change, &[LostDelivery])> {
         let lost = self.lost.iter().rev();
         lost.filter_map(|(number, lost)| Some((*number, &**self.changes.get(number)?, lost.as_slice())))
     }
@@ -165,20 +164,20 @@ impl History {
 
     /// Notes a delivery that was dropped with the change whose event it was, or that the event repeated. Returns the number
     /// of the change.
-    pub fn lose(&mut self, id: &str, topic: &str, time: Time, lost: Lost) -> Option<u64> {
+    pub fn lose(&mut self, id: &str, topic: &str, time: Time, lost: LostDelivery) -> Option<u64> {
         let number = self.last(id, topic, time)?;
         let all = self.lost.get_or_default(number);
         let error = clip(&lost.error, ERROR_BYTES_MAX).to_owned();
         match all.iter().position(|known| (&known.topic, &known.handler) == (&lost.topic, &lost.handler)) {
-            Some(at) => all[at] = Lost { count: all[at].count + lost.count, error, ..lost },
-            None if all.len() < LOST_MAX => all.push(Lost { error, ..lost }),
+            Some(at) => all[at] = LostDelivery { count: all[at].count + lost.count, error, ..lost },
+            None if all.len() < LOST_MAX => all.push(LostDelivery { error, ..lost }),
             None => return None,
         }
         Some(number)
     }
 
     /// Puts lost deliveries that were saved.
-    pub fn put_lost(&mut self, number: u64, lost: Vec<Lost>) {
+    pub fn put_lost(&mut self, number: u64, lost: Vec<LostDelivery>) {
         self.lost.insert(number, lost);
     }
 
@@ -318,7 +317,7 @@ mod tests {
             history.push(Change { time, ..change("a", 1) });
         }
 
-        let lost = |topic: &str, handler: &str| Lost {
+        let lost = |topic: &str, handler: &str| LostDelivery {
             topic: topic.into(),
             handler: handler.into(),
             count: 1,

@@ -7,16 +7,15 @@ use std::collections::BTreeMap;
 
 /// A group of an alert node: task, node, group id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[deprecated = "RENAME Source InhibitorSource"]
-pub struct Source {
+pub struct InhibitorSource {
     pub task: Name,
     pub node: Name,
     pub group: Name,
 }
 
-impl Source {
-    pub fn of(event: &Event) -> Source {
-        Source { task: event.task.clone(), node: event.node.clone(), group: event.group.clone() }
+impl InhibitorSource {
+    pub fn of(event: &Event) -> InhibitorSource {
+        InhibitorSource { task: event.task.clone(), node: event.node.clone(), group: event.group.clone() }
     }
 
     /// True if an alert with these tags belongs to the group.
@@ -36,13 +35,13 @@ type ByTags = BTreeMap<Vec<Name>, BTreeMap<Vec<Name>, u32>>;
 
 #[derive(Clone, Debug, Default)]
 pub struct Inhibitors {
-    by_source: Table<Source, Vec<Inhibitor>>,
+    by_source: Table<InhibitorSource, Vec<Inhibitor>>,
     by_category: BTreeMap<Name, ByTags>,
 }
 
 impl Inhibitors {
     /// Replaces the inhibitors of a group. Returns those that no group holds any more.
-    pub fn set(&mut self, source: Source, holds: Vec<Inhibitor>) -> Vec<Inhibitor> {
+    pub fn set(&mut self, source: InhibitorSource, holds: Vec<Inhibitor>) -> Vec<Inhibitor> {
         for inhibitor in &holds {
             self.count(inhibitor, true);
         }
@@ -54,23 +53,23 @@ impl Inhibitors {
         released
     }
 
-    pub fn take_changed(&mut self) -> impl Iterator<Item = Source> + use<> {
+    pub fn take_changed(&mut self) -> impl Iterator<Item = InhibitorSource> + use<> {
         self.by_source.take_changed()
     }
 
     /// The groups of a task that have inhibitors.
-    pub fn of_task(&self, task: &str) -> impl Iterator<Item = &Source> {
-        let first = Source { task: task.into(), node: "".into(), group: "".into() };
+    pub fn of_task(&self, task: &str) -> impl Iterator<Item = &InhibitorSource> {
+        let first = InhibitorSource { task: task.into(), node: "".into(), group: "".into() };
         let from = self.by_source.range(first..).map(|(source, _)| source);
         from.take_while(move |source| *source.task == *task)
     }
 
     /// All groups that have inhibitors, in order.
-    pub fn iter(&self) -> impl Iterator<Item = (&Source, &[Inhibitor])> {
+    pub fn iter(&self) -> impl Iterator<Item = (&InhibitorSource, &[Inhibitor])> {
         self.by_source.iter().map(|(source, holds)| (source, holds.as_slice()))
     }
 
-    pub fn of(&self, source: &Source) -> &[Inhibitor] {
+    pub fn of(&self, source: &InhibitorSource) -> &[Inhibitor] {
         self.by_source.get(source).map(Vec::as_slice).unwrap_or_default()
     }
 
@@ -116,8 +115,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn source(task: &str, group: &str) -> Source {
-        Source { task: task.into(), node: "alert2".into(), group: group.into() }
+    fn source(task: &str, group: &str) -> InhibitorSource {
+        InhibitorSource { task: task.into(), node: "alert2".into(), group: group.into() }
     }
 
     fn inhibitor(category: &str, tags: &[(&str, &str)]) -> Inhibitor {

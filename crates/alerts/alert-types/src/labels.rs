@@ -1,6 +1,6 @@
 //! Matchers over the labels of an alert, written as in Alertmanager: `host=db1`, `level!=CRITICAL`, `dc=~eu.*`.
 
-use crate::Error;
+use crate::DefinitionError;
 use crate::pattern::Pattern;
 use model::{Event, Level, TagSet};
 use std::borrow::Cow;
@@ -68,10 +68,11 @@ impl Matcher {
     /// Reads `NAME=VALUE`, `NAME!=VALUE`, `NAME=~PATTERN` or `NAME!~PATTERN`. The name is `topic`, `id`, `level` or a
     /// tag; `tag:level` is the tag `level`, and `label:level` is that tag if the alert has it and otherwise its level.
     /// The value may be in double quotes, with `\\`, `\"` and `\n` in it.
-    pub fn parse(text: &str) -> Result<Matcher, Error> {
-        let wrong = |why: &str| Error::Silence(format!("invalid matcher {}: {why}", tick::quote(text)));
+    pub fn parse(text: &str) -> Result<Matcher, DefinitionError> {
+        let wrong =
+            |why: &str| DefinitionError::Silence(format!("invalid matcher {}: {why}", tick::quote(text)));
         if text.len() > MATCHER_BYTES_MAX {
-            return Err(Error::Silence(format!(
+            return Err(DefinitionError::Silence(format!(
                 "a matcher is longer than {MATCHER_BYTES_MAX} bytes: use a shorter one"
             )));
         }

@@ -26,12 +26,12 @@ mod table;
 pub use ack::Ack;
 pub use aggregate::NO_SHARD;
 pub use delivery::{Delivery, DeliveryId, DropReason, event_bytes, is_silent, proposable, without_data};
-pub use error::Error;
+pub use error::DefinitionError;
 pub use handler::{Handler, Matching};
-pub use history::{Cause, Change, History, Lost};
-pub use inhibitors::{Inhibitors, Source};
+pub use history::{Cause, Change, History, LostDelivery};
+pub use inhibitors::{InhibitorSource, Inhibitors};
 pub use labels::Labels;
-pub use matching::Matcher;
+pub use matching::MatchExpression;
 pub use names::{check_handler_id, check_new_name, check_task_id, check_topic_name};
 pub use payload::{event_json, row_json};
 pub use receiver::{RECEIVER_PREFIX, ReceiverKind, receiver_topic};
@@ -41,11 +41,10 @@ pub use role::{
 };
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;
-pub use table::{Table, Tracked};
+pub use table::{Table, TrackedValue};
 
 /// Topic and alert ID: all that Kapacitor's handlers see of an alert's identity. `alerting::AlertKey` also has the task.
-#[deprecated = "RENAME AlertKey EventKey"]
-pub type AlertKey = (model::Name, model::Name);
+pub type EventKey = (model::Name, model::Name);
 
 /// The beginning of a string, at most `bytes_max` bytes.
 pub fn clip(text: &str, bytes_max: usize) -> &str {

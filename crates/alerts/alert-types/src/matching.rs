@@ -2,30 +2,30 @@
 
 mod lint;
 
-use crate::Error;
+use crate::DefinitionError;
 use lambda::{Env, FunctionSet, Lambda, Lookup, MatchCall, Scope, State};
 use model::{Event, Level, Name, Time};
 use tick::ast::ExprKind;
 
 /// A compiled match expression: `level() >= WARNING AND "host" =~ /db/`.
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Matcher MatchExpression"]
-pub struct Matcher {
+pub struct MatchExpression {
     lambda: Lambda,
     /// The tags that an event must have: all in the expression, except those that it passes to `isPresent`.
     required_tags: Vec<Name>,
 }
 
-impl Matcher {
+impl MatchExpression {
     /// Refuses functions that remember earlier events (`count`, `sigma`, `spread`). All members
     /// would have to agree on their state, and Kapacitor forgets it at every restart.
-    pub fn compile(text: &str) -> Result<Matcher, Error> {
-        let expression = tick::parse_lambda(text).map_err(|error| Error::Match(error.one_line(text)))?;
+    pub fn compile(text: &str) -> Result<MatchExpression, DefinitionError> {
+        let expression =
+            tick::parse_lambda(text).map_err(|error| DefinitionError::Match(error.one_line(text)))?;
         let lambda = Lambda::compile(&expression, FunctionSet::Match)
-            .map_err(|error| Error::Match(error.one_line(text)))?;
+            .map_err(|error| DefinitionError::Match(error.one_line(text)))?;
         if lambda.is_stateful() {
             let reason = "it calls a function that remembers earlier events (count, sigma, spread), use one that does not";
-            return Err(Error::Match(reason.to_owned()));
+            return Err(DefinitionError::Match(reason.to_owned()));
         }
 
         let mut required_tags = lambda.references().to_vec();
@@ -37,7 +37,7 @@ impl Matcher {
                 required_tags.retain(|required| **required != **tag);
             }
         });
-        Ok(Matcher { lambda, required_tags })
+        Ok(MatchExpression { lambda, required_tags })
     }
 
     /// Describes the comparisons that compile, but fail for every event.
@@ -152,7 +152,7 @@ mod tests {
             (r#"isPresent("host") AND "rack" == 'r1'"#, Err("no tag exists for rack")),
             ("1", Err("")),
         ] {
-            let matcher = match Matcher::compile(text) {
+            let matcher = match MatchExpression::compile(text) {
                 Ok(matcher) => matcher,
                 Err(error) => {
                     assert!(expected.is_err(), "{text}: {error}");
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn what_cannot_be_a_match() {
         for text in ["", "level() >", "nope()", "level() == WORST", "count() > 2", "\"host\" =~ /(/"] {
-            let error = Matcher::compile(text).expect_err(text).to_string();
+            let error = MatchExpression::compile(text).expect_err(text).to_string();
             assert!(error.starts_with("invalid match expression: "), "{error}");
         }
     }
@@ -187,13 +187,16 @@ mod tests {
             ("alertDuration() > 300", "such as 5m"),
             (r#""cpu" == 1"#, r#"write '1' or float("cpu")"#),
         ] {
-            let found = Matcher::warnings(text);
+            let found = MatchExpression::warnings(text);
             assert!(matches!(&found[..], [only] if only.contains(advice)), "{text}: {found:?}");
-            assert!(Matcher::compile(text).expect(text).matches(&event, Level::Ok, 0).is_err(), "{text}");
+            assert!(
+                MatchExpression::compile(text).expect(text).matches(&event, Level::Ok, 0).is_err(),
+                "{text}"
+            );
         }
 
         for text in ["", "level() >= WARNING AND level() != 3", r#""cpu" == '1' OR alertDuration() > 5m"#] {
-            assert_eq!(Matcher::warnings(text), [""; 0], "{text}");
+            assert_eq!(MatchExpression::warnings(text), [""; 0], "{text}");
         }
     }
 }

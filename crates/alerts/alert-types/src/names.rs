@@ -1,6 +1,6 @@
 //! Checks of the names of tasks, topics and handlers.
 
-use crate::Error;
+use crate::DefinitionError;
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -13,18 +13,18 @@ fn fits(pattern: &Option<Regex>, name: &str) -> bool {
 }
 
 /// A topic that handlers are registered on: letters and digits of any script, `-`, `:`, `.`, `_`.
-pub fn check_topic_name(name: &str) -> Result<(), Error> {
-    if fits(&TOPIC, name) { Ok(()) } else { Err(Error::TopicName(name.to_owned())) }
+pub fn check_topic_name(name: &str) -> Result<(), DefinitionError> {
+    if fits(&TOPIC, name) { Ok(()) } else { Err(DefinitionError::TopicName(name.to_owned())) }
 }
 
 /// The id of a handler: letters and digits of any script, `-`, `.`, `_`.
-pub fn check_handler_id(id: &str) -> Result<(), Error> {
-    if fits(&ID, id) { Ok(()) } else { Err(Error::HandlerId(id.to_owned())) }
+pub fn check_handler_id(id: &str) -> Result<(), DefinitionError> {
+    if fits(&ID, id) { Ok(()) } else { Err(DefinitionError::HandlerId(id.to_owned())) }
 }
 
 /// The id of a task (and of a template): letters and digits of any script, `-`, `.`, `_`.
-pub fn check_task_id(id: &str) -> Result<(), Error> {
-    if fits(&ID, id) { Ok(()) } else { Err(Error::TaskId(id.to_owned())) }
+pub fn check_task_id(id: &str) -> Result<(), DefinitionError> {
+    if fits(&ID, id) { Ok(()) } else { Err(DefinitionError::TaskId(id.to_owned())) }
 }
 
 /// Longest name that somebody may choose, in bytes.
@@ -32,10 +32,12 @@ const NAME_BYTES_MAX: usize = 512;
 
 /// Refuses names that no URL can address. Something with such a name could be made, but neither seen nor
 /// deleted. Only new names are checked, because what exists must stay.
-pub fn check_new_name(name: &str) -> Result<(), Error> {
+pub fn check_new_name(name: &str) -> Result<(), DefinitionError> {
     match name {
-        "." | ".." => Err(Error::NoPath(name.to_owned())),
-        name if name.len() > NAME_BYTES_MAX => Err(Error::LongName { len: name.len(), max: NAME_BYTES_MAX }),
+        "." | ".." => Err(DefinitionError::NoPath(name.to_owned())),
+        name if name.len() > NAME_BYTES_MAX => {
+            Err(DefinitionError::LongName { len: name.len(), max: NAME_BYTES_MAX })
+        }
         _ => Ok(()),
     }
 }

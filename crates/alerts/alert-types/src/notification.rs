@@ -1,7 +1,7 @@
 //! A group's notification, and the JSON of Alertmanager's webhooks.
 
 use crate::incident::Incident;
-use crate::{AlertKey, receiver_topic};
+use crate::{EventKey, receiver_topic};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -20,8 +20,7 @@ const LISTED_MAX: usize = 10;
 
 /// An alert as the routing tree sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Alert RoutedAlert"]
-pub struct Alert {
+pub struct RoutedAlert {
     pub labels: TagSet,
     pub annotations: TagSet,
     /// The level that it has or had while firing.
@@ -31,18 +30,18 @@ pub struct Alert {
     pub ends: Option<Time>,
 }
 
-impl Alert {
+impl RoutedAlert {
     /// An alert from the Alertmanager API, whose fields are its annotations.
-    pub fn received(event: &Event) -> Alert {
-        Alert::new(
+    pub fn received(event: &Event) -> RoutedAlert {
+        RoutedAlert::new(
             event,
             event.tags.clone(),
-            texts(event.fields.iter().map(|(name, value)| (name, Some(value)))),
+            string_pairs(event.fields.iter().map(|(name, value)| (name, Some(value)))),
         )
     }
 
     /// Any other alert. Its tags take precedence over the labels `alertname` and `severity`.
-    pub fn of_event(event: &Event, severity: &str) -> Alert {
+    pub fn of_event(event: &Event, severity: &str) -> RoutedAlert {
         let state = &event.state;
         let name = if event.task.is_empty() { state.id.as_str() } else { &*event.task };
         let labels = [("alertname", name), ("severity", severity)];
@@ -50,14 +49,18 @@ impl Alert {
         let defaults = [("summary", state.message.as_str()), ("description", description)];
         let filled = |(_, value): &(&str, &str)| !value.is_empty();
         let labels = TagSet::new(labels.into_iter().chain(event.tags.iter()).filter(filled));
-        Alert::new(event, labels, TagSet::new(defaults.into_iter().chain(event.annotations()).filter(filled)))
+        RoutedAlert::new(
+            event,
+            labels,
+            TagSet::new(defaults.into_iter().chain(event.annotations()).filter(filled)),
+        )
     }
 
-    pub fn new(event: &Event, labels: TagSet, annotations: TagSet) -> Alert {
+    pub fn new(event: &Event, labels: TagSet, annotations: TagSet) -> RoutedAlert {
         let state = &event.state;
         // An alert that began while flapping has no known start.
         let starts = if state.duration == i64::MAX { state.time } else { state.begun() };
-        Alert {
+        RoutedAlert {
             labels,
             annotations,
             level: state.level,
@@ -164,7 +167,7 @@ pub struct Notification {
     pub key: String,
     pub labels: TagSet,
     /// Each with its topic and id.
-    pub alerts: Vec<(AlertKey, Alert)>,
+    pub alerts: Vec<(EventKey, RoutedAlert)>,
     pub time: Time,
     /// The group counts as firing although these alerts have all ended, because it may have others.
     pub is_kept_open: bool,
@@ -180,12 +183,12 @@ impl Notification {
         receiver_topic(&self.receiver)
     }
 
-    pub fn firing(&self) -> impl Iterator<Item = &Alert> {
+    pub fn firing(&self) -> impl Iterator<Item = &RoutedAlert> {
         self.alerts.iter().map(|(_, alert)| alert).filter(|alert| alert.ends.is_none())
     }
 
     /// The topic and id of the alert, if the group has only one.
-    pub fn only_alert(&self) -> Option<&AlertKey> {
+    pub fn only_alert(&self) -> Option<&EventKey> {
         match &self.alerts[..] {
             [(key, _)] if !key.0.is_empty() => Some(key),
             _ => None,
@@ -193,7 +196,7 @@ impl Notification {
     }
 
     /// Sets the generator URL of each alert that has none, such as that of a task.
-    pub fn add_generator_urls(&mut self, url: impl Fn(&AlertKey, &Alert) -> Option<String>) {
+    pub fn add_generator_urls(&mut self, url: impl Fn(&EventKey, &RoutedAlert) -> Option<String>) {
         for (key, alert) in &mut self.alerts {
             if !key.0.is_empty()
                 && alert.generator_url().is_empty()
@@ -215,7 +218,7 @@ impl Notification {
     }
 
     /// The pairs that all alerts share.
-    pub fn common(&self, of: impl Fn(&Alert) -> &TagSet) -> TagSet {
+    pub fn common(&self, of: impl Fn(&RoutedAlert) -> &TagSet) -> TagSet {
         let first = self.alerts.iter().take(1).flat_map(|(_, alert)| of(alert).iter());
         let is_common = |name, value| self.alerts.iter().all(|(_, alert)| of(alert).get(name) == Some(value));
         TagSet::new(first.filter(|(name, value)| !INTERNAL.contains(name) && is_common(*name, *value)))
@@ -290,8 +293,7 @@ fn status(is_firing: bool) -> &'static str {
 }
 
 /// The pairs whose values are strings.
-#[deprecated = "RENAME texts string_pairs"]
-pub fn texts<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> TagSet {
+pub fn string_pairs<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> TagSet {
     TagSet::new(pairs.filter_map(|pair| match pair {
         (name, Some(Value::Str(text))) => Some((&**name, &**text)),
         _ => None,

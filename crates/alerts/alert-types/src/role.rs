@@ -4,7 +4,7 @@
 
 use crate::spec::{Options, integer};
 use crate::summary::Summary;
-use crate::{Error, HandlerSpec, Matcher, check_handler_id};
+use crate::{DefinitionError, HandlerSpec, MatchExpression, check_handler_id};
 use model::{EventState, Level, Name, TagSet};
 use serde_json::Value;
 use std::sync::Arc;
@@ -34,17 +34,17 @@ pub const REPEAT_INTERVAL: &str = "repeat-interval";
 /// The option of a delivering handler that has it notified of the alerts that are firing when it is defined.
 pub const CATCH_UP: &str = "catch-up";
 
-pub fn catches_up(spec: &HandlerSpec) -> Result<bool, Error> {
+pub fn catches_up(spec: &HandlerSpec) -> Result<bool, DefinitionError> {
     let given = option(&spec.options, CATCH_UP).map_or(Some(false), Value::as_bool);
-    given.ok_or_else(|| Error::Options(format!("option {CATCH_UP:?} must be true or false")))
+    given.ok_or_else(|| DefinitionError::Options(format!("option {CATCH_UP:?} must be true or false")))
 }
 
 /// The time between a handler's reminders, in nanoseconds.
-pub fn repeat_interval(spec: &HandlerSpec) -> Result<Option<i64>, Error> {
+pub fn repeat_interval(spec: &HandlerSpec) -> Result<Option<i64>, DefinitionError> {
     const MIN: i64 = 1_000_000_000;
 
     let wrong = || {
-        Error::Options(format!(
+        DefinitionError::Options(format!(
             "option {REPEAT_INTERVAL:?} must be a duration of at least 1s, such as \"4h\""
         ))
     };
@@ -112,7 +112,7 @@ impl Aggregate {
         text
     }
 
-    fn new(options: &Options) -> Result<Aggregate, Error> {
+    fn new(options: &Options) -> Result<Aggregate, DefinitionError> {
         let interval = duration(options, AGGREGATE, "interval")?.filter(|interval| *interval > 0);
         let interval = interval.ok_or_else(|| wrong(AGGREGATE, "interval", "a duration above zero"))?;
         let topic = target(options, AGGREGATE)?;
@@ -124,14 +124,14 @@ impl Aggregate {
 
         let by = names(options, AGGREGATE, "by", "a list of tags")?;
         let source = text(options, AGGREGATE, "message")?.unwrap_or_else(|| MESSAGE.to_owned());
-        let message =
-            Template::text(&source, "message").map_err(|error| Error::Options(error.to_string()))?;
+        let message = Template::text(&source, "message")
+            .map_err(|error| DefinitionError::Options(error.to_string()))?;
         let event = no_event();
         let tags = TagSet::empty();
         let nothing = Summary::new((0, ""), &event, &tags, &[]);
 
         message.render(&nothing, &mut String::new()).map_err(|error| {
-            Error::Options(format!(
+            DefinitionError::Options(format!(
                 "failed to evaluate message template with aggregate message data: {error}"
             ))
         })?;
@@ -152,13 +152,13 @@ fn no_event() -> EventState {
 impl HandlerSpec {
     /// Checks id, kind and match expression, and the options of `publish` and `aggregate`. The `handler`
     /// crate checks all other options.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<(), DefinitionError> {
         check_handler_id(&self.id)?;
         if self.kind.is_empty() {
-            return Err(Error::NoKind);
+            return Err(DefinitionError::NoKind);
         }
         if !self.matching.is_empty() {
-            Matcher::compile(&self.matching)?;
+            MatchExpression::compile(&self.matching)?;
         }
         Role::of(self).map(|_| ())
     }
@@ -166,7 +166,7 @@ impl HandlerSpec {
 
 impl Role {
     /// The role that a definition asks for, its options checked.
-    pub fn of(spec: &HandlerSpec) -> Result<Role, Error> {
+    pub fn of(spec: &HandlerSpec) -> Result<Role, DefinitionError> {
         match &*spec.kind {
             PUBLISH => Ok(Role::Publish(names(&spec.options, PUBLISH, "topics", "a list of topics")?)),
             AGGREGATE => Ok(Role::Aggregate(Arc::new(Aggregate::new(&spec.options)?))),
@@ -187,7 +187,7 @@ impl Role {
 }
 
 impl Escalate {
-    fn new(options: &Options) -> Result<Escalate, Error> {
+    fn new(options: &Options) -> Result<Escalate, DefinitionError> {
         let after = duration(options, ESCALATE, "after")?.filter(|after| *after > 0);
         let after = after.ok_or_else(|| wrong(ESCALATE, "after", "a duration above zero"))?;
         Ok(Escalate { after, topic: target(options, ESCALATE)? })
@@ -195,7 +195,7 @@ impl Escalate {
 }
 
 /// The topic that events go to.
-fn target(options: &Options, kind: &'static str) -> Result<Name, Error> {
+fn target(options: &Options, kind: &'static str) -> Result<Name, DefinitionError> {
     let topic = text(options, kind, "topic")?.filter(|topic| !topic.is_empty());
     Ok(topic.ok_or_else(|| wrong(kind, "topic", "the name of a topic"))?.as_str().into())
 }
@@ -205,7 +205,7 @@ fn names(
     kind: &'static str,
     name: &'static str,
     expected: &'static str,
-) -> Result<Vec<Name>, Error> {
+) -> Result<Vec<Name>, DefinitionError> {
     let wrong = || wrong(kind, name, expected);
     let given = match option(options, name) {
         None => return Ok(Vec::new()),
@@ -229,7 +229,11 @@ fn option<'o>(options: &'o Options, name: &str) -> Option<&'o Value> {
     found.map(|(_, value)| value).filter(|value| !value.is_null())
 }
 
-fn text(options: &Options, kind: &'static str, name: &'static str) -> Result<Option<String>, Error> {
+fn text(
+    options: &Options,
+    kind: &'static str,
+    name: &'static str,
+) -> Result<Option<String>, DefinitionError> {
     match option(options, name) {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.clone())),
@@ -237,7 +241,11 @@ fn text(options: &Options, kind: &'static str, name: &'static str) -> Result<Opt
     }
 }
 
-fn duration(options: &Options, kind: &'static str, name: &'static str) -> Result<Option<i64>, Error> {
+fn duration(
+    options: &Options,
+    kind: &'static str,
+    name: &'static str,
+) -> Result<Option<i64>, DefinitionError> {
     let wrong = || wrong(kind, name, "a duration, in nanoseconds or as a string such as \"10s\"");
     match option(options, name) {
         None => Ok(None),
@@ -246,8 +254,8 @@ fn duration(options: &Options, kind: &'static str, name: &'static str) -> Result
     }
 }
 
-fn wrong(kind: &'static str, option: &'static str, expected: &'static str) -> Error {
-    Error::Options(format!("option {option:?} of handler kind {kind} must be {expected}"))
+fn wrong(kind: &'static str, option: &'static str, expected: &'static str) -> DefinitionError {
+    DefinitionError::Options(format!("option {option:?} of handler kind {kind} must be {expected}"))
 }
 
 #[cfg(test)]

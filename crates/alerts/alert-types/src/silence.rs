@@ -5,7 +5,7 @@ mod zone;
 pub use zone::Zone;
 
 use crate::labels::{Labels, Matcher};
-use crate::{Error, Table};
+use crate::{DefinitionError, Table};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -159,10 +159,12 @@ pub struct Silence {
 }
 
 impl Silence {
-    pub fn new(spec: SilenceSpec) -> Result<Silence, Error> {
-        let wrong = |text: &str| Err(Error::Silence(text.to_owned()));
+    pub fn new(spec: SilenceSpec) -> Result<Silence, DefinitionError> {
+        let wrong = |text: &str| Err(DefinitionError::Silence(text.to_owned()));
         crate::check_handler_id(&spec.id).map_err(|_| {
-            Error::Silence("a silence ID must contain only letters, digits, '-', '.' and '_'".into())
+            DefinitionError::Silence(
+                "a silence ID must contain only letters, digits, '-', '.' and '_'".into(),
+            )
         })?;
         crate::check_new_name(&spec.id)?;
 
@@ -186,7 +188,7 @@ impl Silence {
         }
 
         let matchers = spec.matchers.iter().map(|text| Matcher::parse(text));
-        let matchers = matchers.collect::<Result<Vec<Matcher>, Error>>()?;
+        let matchers = matchers.collect::<Result<Vec<Matcher>, DefinitionError>>()?;
 
         // Otherwise a mistyped tag would silence everything.
         if matchers.iter().all(Matcher::matches_empty) {
@@ -199,11 +201,11 @@ impl Silence {
     }
 
     /// [`Self::new`] with the limits of cluster version 3 and earlier.
-    pub fn of_version_3(spec: SilenceSpec) -> Result<Silence, Error> {
+    pub fn of_version_3(spec: SilenceSpec) -> Result<Silence, DefinitionError> {
         let silence = Silence::new(spec)?;
         if !silence.has_version_3_matchers() || silence.spec.comment.len() > VERSION_3_COMMENT_BYTES_MAX {
             let why = "the silence's matchers or comment are too large before cluster version 4: upgrade all members";
-            return Err(Error::Silence(why.to_owned()));
+            return Err(DefinitionError::Silence(why.to_owned()));
         }
         Ok(Silence { sees_derived_labels: false, ..silence })
     }
@@ -235,22 +237,21 @@ pub struct Silences {
     matcher_bytes: usize,
     /// Silences that were loaded and could not be compiled.
     unreadable: usize,
-    matched: Matched,
+    matched: MatchCache,
 }
 
 /// The ids of the silences that match an alert, at whatever time. Keys are hashes of the alert's labels.
 #[derive(Debug, Default)]
-#[deprecated = "RENAME Matched MatchCache"]
-struct Matched(Mutex<BTreeMap<[u64; 2], Arc<[Name]>>>);
+struct MatchCache(Mutex<BTreeMap<[u64; 2], Arc<[Name]>>>);
 
-impl Clone for Matched {
+impl Clone for MatchCache {
     /// A copy finds the silences again.
-    fn clone(&self) -> Matched {
-        Matched::default()
+    fn clone(&self) -> MatchCache {
+        MatchCache::default()
     }
 }
 
-impl Matched {
+impl MatchCache {
     fn get_or(&self, labels: &Labels<'_>, find: impl FnOnce() -> Arc<[Name]>) -> Arc<[Name]> {
         let key = [0, 1].map(|half: u8| {
             let mut hasher = DefaultHasher::new();
@@ -316,7 +317,7 @@ impl Silences {
         match Silence::new(inert.spec.clone()) {
             Ok(silence)
                 if (sees_derived_labels || silence.has_version_3_matchers())
-                    && self.has_room(&silence).is_ok() =>
+                    && self.check_capacity(&silence).is_ok() =>
             {
                 self.put(Silence { sees_derived_labels, ..silence })
             }
@@ -336,7 +337,7 @@ impl Silences {
     }
 
     pub fn remove(&mut self, id: &str) {
-        self.matched = Matched::default();
+        self.matched = MatchCache::default();
         if let Some(silence) = self.by_id.remove(id) {
             self.matcher_bytes -= silence.matcher_bytes();
         }
@@ -376,7 +377,7 @@ impl Silences {
 
         let mut pruned = Vec::new();
         for (end, id) in expired {
-            if now.saturating_sub(end) <= EXPIRED_KEPT && self.has_room(another).is_ok() {
+            if now.saturating_sub(end) <= EXPIRED_KEPT && self.check_capacity(another).is_ok() {
                 break;
             }
             self.remove(&id);
@@ -386,16 +387,17 @@ impl Silences {
     }
 
     /// Fails if another silence would exceed a limit. One with the same id would be replaced.
-    #[deprecated = "RENAME has_room check_capacity"]
-    pub fn has_room(&self, another: &Silence) -> Result<(), Error> {
+    pub fn check_capacity(&self, another: &Silence) -> Result<(), DefinitionError> {
         let replaced = self.get(&another.spec.id);
         if replaced.is_none() && self.by_id.len() >= SILENCES_MAX {
-            return Err(Error::Silence(format!("there are {SILENCES_MAX} silences: end some of them")));
+            return Err(DefinitionError::Silence(format!(
+                "there are {SILENCES_MAX} silences: end some of them"
+            )));
         }
 
         let others = self.matcher_bytes - replaced.map_or(0, |silence| silence.matcher_bytes());
         if others + another.matcher_bytes() > MATCHER_BYTES_MAX {
-            return Err(Error::Silence(
+            return Err(DefinitionError::Silence(
                 "the matchers of all silences are too large together: end some silences, or list values, such as host=~db1|db2"
                     .into(),
             ));
@@ -507,8 +509,8 @@ pub(crate) mod tests {
         }
 
         let another = silence("another", 1);
-        assert!(silences.has_room(&another).is_err() && silences.prune(0, &another).is_empty());
-        assert!(silences.has_room(&silence("s0000", 1)).is_ok(), "it is replaced");
+        assert!(silences.check_capacity(&another).is_err() && silences.prune(0, &another).is_empty());
+        assert!(silences.check_capacity(&silence("s0000", 1)).is_ok(), "it is replaced");
         assert_eq!(silences.prune(10, &another), ["s0000".into()], "only one is evicted");
         assert_eq!(silences.prune(EXPIRED_KEPT + 11, &another).len(), 9);
     }
@@ -526,7 +528,7 @@ pub(crate) mod tests {
 
         let mut number = 0;
         let mut next = large(0);
-        while silences.has_room(&next).is_ok() {
+        while silences.check_capacity(&next).is_ok() {
             silences.put(next);
             number += 1;
             next = large(number);
@@ -534,7 +536,7 @@ pub(crate) mod tests {
 
         assert!((10..SILENCES_MAX).contains(&number), "{number}");
         assert!(silences.matcher_bytes <= MATCHER_BYTES_MAX);
-        assert!(silences.has_room(&large(0)).is_ok(), "it is replaced");
+        assert!(silences.check_capacity(&large(0)).is_ok(), "it is replaced");
 
         silences.load(next.spec.clone(), true);
         assert_eq!(silences.get(&format!("s{number:04}")).map(|silence| silence.matchers.len()), Some(0));

@@ -1,6 +1,6 @@
 //! The definition of a handler on a topic.
 
-use crate::Error;
+use crate::DefinitionError;
 use model::Name;
 use serde::{Deserialize, Serialize};
 
@@ -47,9 +47,9 @@ const NESTING_MAX: usize = 64;
 const BYTES_MAX: usize = 1 << 20;
 
 /// Checks that JSON from outside is neither too large nor too deeply nested to be stored.
-pub fn check_bounds(value: &serde_json::Value) -> Result<(), Error> {
+pub fn check_bounds(value: &serde_json::Value) -> Result<(), DefinitionError> {
     let mut left = BYTES_MAX;
-    weigh(value, 0, &mut left).map_err(Error::Options)
+    weigh(value, 0, &mut left).map_err(DefinitionError::Options)
 }
 
 /// Approximate bytes of JSON that was checked when it came.

@@ -69,13 +69,12 @@ impl<K: Ord + Clone, V> Table<K, V> {
 }
 
 #[derive(Clone, Debug, Default)]
-#[deprecated = "RENAME Tracked TrackedValue"]
-pub struct Tracked<T> {
+pub struct TrackedValue<T> {
     value: T,
     has_changed: bool,
 }
 
-impl<T> Deref for Tracked<T> {
+impl<T> Deref for TrackedValue<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -83,7 +82,7 @@ impl<T> Deref for Tracked<T> {
     }
 }
 
-impl<T> Tracked<T> {
+impl<T> TrackedValue<T> {
     pub fn edit(&mut self) -> &mut T {
         self.has_changed = true;
         &mut self.value

@@ -25,33 +25,31 @@ pub use tasks::TaskChange;
 pub use trial::Trial;
 
 use crate::Hold;
-use crate::outbox::{Dropped, OutboxLimits};
+use crate::outbox::{DroppedDelivery, OutboxLimits};
 use alert_types::{Delivery, HandlerSpec};
 use model::{Identity, Level, Name, Time};
 use std::sync::Arc;
 
 /// A command's clock, and how much a queue may keep.
 #[derive(Clone, Copy, Debug)]
-#[deprecated = "RENAME Terms ApplyContext"]
-pub struct Terms {
+pub struct ApplyContext {
     pub now: Time,
     pub limits: OutboxLimits,
 }
 
 /// The effects of a command on the queues.
 #[derive(Clone, Debug, Default)]
-#[deprecated = "RENAME Published QueueChanges"]
-pub struct Published {
+pub struct QueueChanges {
     /// One for each event, in their order.
     pub decisions: Vec<Decision>,
     /// Deliveries to be made, in order.
     pub deliveries: Vec<Delivery>,
     /// Deliveries that were displaced. The deliverer must forget them.
-    pub dropped: Vec<Dropped>,
+    pub dropped: Vec<DroppedDelivery>,
 }
 
-impl Published {
-    pub fn append(&mut self, more: Published) {
+impl QueueChanges {
+    pub fn append(&mut self, more: QueueChanges) {
         self.decisions.extend(more.decisions);
         self.deliveries.extend(more.deliveries);
         self.dropped.extend(more.dropped);
@@ -61,7 +59,7 @@ impl Published {
 #[derive(Clone, Debug)]
 pub struct Decision {
     pub identity: Identity,
-    pub reason: Reason,
+    pub reason: Disposition,
     /// One for each topic of the event, and for each that it was published to.
     pub topics: Vec<TopicDecision>,
 }
@@ -76,14 +74,11 @@ pub struct TopicDecision {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Reason Disposition"]
-pub enum Reason {
+pub enum Disposition {
     /// It is new: its topics were updated.
-    #[deprecated = "RENAME Taken Accepted"]
-    Taken,
+    Accepted,
     /// A replay: this event or a later one of its shard was taken before. Nothing changed.
-    #[deprecated = "RENAME AlreadyTaken Replay"]
-    AlreadyTaken,
+    Replay,
     /// It names no topic. Only its identity and its inhibitors were noted.
     NoTopic,
     /// Another alert inhibits it. Its topics have its state, but do not count it.
@@ -114,8 +109,7 @@ pub enum Verdict {
         again: Vec<Name>,
     },
     /// The event was made by this aggregate, or of events that were. It is not aggregated again.
-    #[deprecated = "RENAME Circle Cycle"]
-    Circle,
+    Cycle,
     /// It gives the alert to the routing tree.
     Routed,
 }

@@ -13,10 +13,9 @@ const RECORDS_MAX: usize = 10_000;
 
 /// Each with its topic, the oldest first.
 #[derive(Clone, Debug, Default)]
-#[deprecated = "RENAME Displaced DisplacedRecords"]
-pub(crate) struct Displaced(VecDeque<(Name, Alert)>);
+pub(crate) struct DisplacedRecords(VecDeque<(Name, Alert)>);
 
-impl Displaced {
+impl DisplacedRecords {
     /// Takes the alerts with one ID before and after a change.
     pub fn note(&mut self, topic: &Name, before: &[Alert], after: &[Alert], now: Time) {
         let is_recent = |alert: &Alert| now.saturating_sub(alert.phase.since) <= HANDOVER_MAX;

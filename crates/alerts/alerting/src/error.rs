@@ -3,7 +3,7 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Invalid(#[from] alert_types::Error),
+    Invalid(#[from] alert_types::DefinitionError),
     #[error("cannot register handler, handler with ID {0:?} already exists")]
     HandlerExists(String),
     #[error("unknown handler: {0:?}")]

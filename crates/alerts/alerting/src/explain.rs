@@ -1,44 +1,41 @@
 //! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
 
-use crate::log::{Failure, GroupKey, Sent};
-use crate::plan::{Action, Context, Latest, Reason, plan};
+use crate::log::{Failure, GroupKey, LastDelivery};
+use crate::plan::{Action, Context, LatestValues, Reason, plan};
 use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::{Handler, Role};
 use model::{Level, Name, Time};
 use std::collections::BTreeMap;
 
 /// An alert in one topic.
-#[deprecated = "RENAME Explained AlertExplanation"]
-pub struct Explained<'a> {
+pub struct AlertExplanation<'a> {
     pub topic: &'a Name,
     pub alert: &'a Alert,
     /// What holds it back from all receivers of the topic.
     pub hold: Option<Hold>,
     /// The topic's handlers, then the integrations of the routing tree.
-    pub receivers: Vec<Receiver<'a>>,
+    pub receivers: Vec<ReceiverExplanation<'a>>,
 }
 
-#[deprecated = "RENAME Receiver ReceiverExplanation"]
-pub struct Receiver<'a> {
+pub struct ReceiverExplanation<'a> {
     /// The topic, or what stands for it in the name of a routed receiver.
     pub topic: Name,
     pub handler: &'a Handler,
     /// Alertmanager's `groupKey`, for a routed receiver.
     pub group: Option<Name>,
     /// The last notification with the alert.
-    pub sent: Option<Sent>,
+    pub sent: Option<LastDelivery>,
     pub reason: Reason,
     pub hold: Option<Hold>,
     /// Whether it lacks the alert's level, and its queue does not have that either.
     pub is_behind: bool,
     /// When the next notification is due.
     pub due: Option<Time>,
-    pub pending: Option<Pending>,
+    pub pending: Option<Backlog>,
 }
 
 /// The notifications that are queued or being retried.
-#[deprecated = "RENAME Pending Backlog"]
-pub struct Pending {
+pub struct Backlog {
     pub count: usize,
     /// Of the oldest, like the other fields.
     pub level: Level,
@@ -50,7 +47,7 @@ pub struct Pending {
 
 impl Alerting {
     /// Explains the alerts with an ID in every topic, also in those of stopped tasks.
-    pub fn explain(&self, id: &str, now: Time) -> Vec<Explained<'_>> {
+    pub fn explain(&self, id: &str, now: Time) -> Vec<AlertExplanation<'_>> {
         let id = Name::from(id);
         let alerts = self
             .topics
@@ -62,7 +59,7 @@ impl Alerting {
             let mut receivers: Vec<_> =
                 handlers.map(|handler| self.explain_handler(topic, handler, &id, alert, now)).collect();
             receivers.extend(self.explain_routes(topic, &id, alert, now));
-            Explained { topic, alert, hold: self.hold(HoldScope::Topic, topic, alert, now), receivers }
+            AlertExplanation { topic, alert, hold: self.hold(HoldScope::Topic, topic, alert, now), receivers }
         });
         explained.collect()
     }
@@ -74,7 +71,7 @@ impl Alerting {
         id: &Name,
         alert: &Alert,
         now: Time,
-    ) -> Receiver<'a> {
+    ) -> ReceiverExplanation<'a> {
         let mut receiver = self.explain_group(topic, handler, id, alert, now);
         let has_level = receiver.sent.is_some_and(|sent| sent.level == alert.level());
         let matches = || handler.matches(&alert.event(topic), alert.previous_level(), now) == Ok(true);
@@ -84,7 +81,13 @@ impl Alerting {
         receiver
     }
 
-    fn explain_routes(&self, topic: &Name, id: &Name, alert: &Alert, now: Time) -> Vec<Receiver<'_>> {
+    fn explain_routes(
+        &self,
+        topic: &Name,
+        id: &Name,
+        alert: &Alert,
+        now: Time,
+    ) -> Vec<ReceiverExplanation<'_>> {
         let Some(tree) = &self.tree else { return Vec::new() };
         let hold = if alert.is_firing() { self.hold(HoldScope::GroupPlan, topic, alert, now) } else { None };
         let current = self.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
@@ -119,8 +122,8 @@ impl Alerting {
                     receiver.due = None;
                 }
 
-                let sent = receiver.sent.zip(has).map(|(sent, level)| Sent { level, ..sent });
-                receivers.push(Receiver {
+                let sent = receiver.sent.zip(has).map(|(sent, level)| LastDelivery { level, ..sent });
+                receivers.push(ReceiverExplanation {
                     group: Some(group.clone()),
                     sent,
                     is_behind: has != Some(alert.level()),
@@ -138,8 +141,8 @@ impl Alerting {
         group: &Name,
         alert: &Alert,
         now: Time,
-    ) -> Receiver<'a> {
-        let idle = Receiver {
+    ) -> ReceiverExplanation<'a> {
+        let idle = ReceiverExplanation {
             topic: topic.clone(),
             handler,
             group: None,
@@ -151,7 +154,7 @@ impl Alerting {
             pending: None,
         };
         let Some(key) = self.log.key(topic, &handler.spec.id, group) else { return idle };
-        let mut plan = plan(self, &key, Context { now, released: None, latest: &Latest::new() });
+        let mut plan = plan(self, &key, Context { now, released: None, latest: &LatestValues::new() });
 
         let due = match plan.action {
             Action::WaitUntil(due) => Some(due),
@@ -159,7 +162,7 @@ impl Alerting {
             Action::Record(_) | Action::Nothing => None,
         };
 
-        Receiver {
+        ReceiverExplanation {
             sent: self.log.get(&key).sent,
             reason: plan.reason,
             hold: plan.holds.pop(),
@@ -170,11 +173,11 @@ impl Alerting {
         }
     }
 
-    fn pending(&self, key: &GroupKey, handler: &Handler, level: Level) -> Option<Pending> {
+    fn pending(&self, key: &GroupKey, handler: &Handler, level: Level) -> Option<Backlog> {
         if let Some(first) = self.queued(key).next() {
             let count = self.queued(key).count();
             let error = self.outbox.last_error(&first).to_owned();
-            return Some(Pending {
+            return Some(Backlog {
                 count,
                 level: first.event.state.level,
                 since: first.created,
@@ -185,11 +188,11 @@ impl Alerting {
 
         let entry = self.log.get(key);
         if matches!(handler.role, Role::Escalate(_)) && entry.is_behind() {
-            return Some(Pending { count: 1, level, since: entry.since?, attempts: 0, error: String::new() });
+            return Some(Backlog { count: 1, level, since: entry.since?, attempts: 0, error: String::new() });
         }
 
         let Failure { since, attempts, error, .. } = *entry.failure.clone()?;
-        Some(Pending { count: 1, level, since, attempts, error })
+        Some(Backlog { count: 1, level, since, attempts, error })
     }
 
     /// The silence that holds an alert, and the number of events that it has withheld from each handler.

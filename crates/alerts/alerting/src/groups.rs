@@ -1,8 +1,8 @@
 //! An index of the firing alerts in the routing tree: by group, and as sources of inhibition rules. It is not stored.
 
-use crate::log::Listed;
+use crate::log::ListedAlert;
 use crate::subscription::Tree;
-use crate::{Alert, Hold, MemberKey};
+use crate::{Alert, AlertKey, Hold};
 use alert_types::receiver_topic;
 use model::{Name, TagSet};
 use routing::Timing;
@@ -15,8 +15,7 @@ pub type GroupName = (Name, Name);
 pub struct Group {
     pub labels: TagSet,
     pub timing: Timing,
-    #[deprecated = "RENAME members alerts"]
-    pub members: BTreeSet<MemberKey>,
+    pub alerts: BTreeSet<AlertKey>,
 }
 
 /// An inhibition rule with the values of its `equal` labels.
@@ -31,7 +30,7 @@ struct Scope {
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
     groups: BTreeMap<GroupName, Group>,
-    sources: BTreeMap<Scope, BTreeSet<MemberKey>>,
+    sources: BTreeMap<Scope, BTreeSet<AlertKey>>,
     pub(crate) changed: BTreeSet<GroupName>,
     pub(crate) changed_holds: BTreeSet<Hold>,
 }
@@ -48,7 +47,7 @@ impl Tree {
     }
 
     /// The timing of the route that still puts a logged alert in this group.
-    pub(crate) fn timing_of(&self, (topic, key): &GroupName, listed: &Listed) -> Option<&Timing> {
+    pub(crate) fn timing_of(&self, (topic, key): &GroupName, listed: &ListedAlert) -> Option<&Timing> {
         let labels = &listed.alert.labels;
         let mut routes =
             self.routes.root.route(&self.with_derived(labels.clone(), &listed.key.task)).into_iter();
@@ -65,7 +64,7 @@ impl Tree {
             let (labels, key) = route.group(&labels);
             let name = (receiver_topic(&route.receiver), key.into());
             if groups.iter().all(|(other, _)| *other != name) {
-                groups.push((name, Group { labels, timing: route.timing.clone(), members: BTreeSet::new() }));
+                groups.push((name, Group { labels, timing: route.timing.clone(), alerts: BTreeSet::new() }));
             }
         }
         groups
@@ -105,10 +104,10 @@ impl Groups {
         names.take_while(move |(receiver, _)| receiver == topic).map(|(_, key)| key)
     }
 
-    pub(crate) fn add(&mut self, tree: &Tree, key: &MemberKey, alert: &Alert) {
+    pub(crate) fn add(&mut self, tree: &Tree, key: &AlertKey, alert: &Alert) {
         for (name, group) in tree.groups_of(alert) {
             self.changed.insert(name.clone());
-            self.groups.entry(name).or_insert(group).members.insert(key.clone());
+            self.groups.entry(name).or_insert(group).alerts.insert(key.clone());
         }
 
         for scope in tree.scopes_of_source(alert) {
@@ -119,10 +118,10 @@ impl Groups {
         }
     }
 
-    pub(crate) fn remove(&mut self, tree: &Tree, key: &MemberKey, alert: &Alert) {
-        let empties = |alerts: &mut BTreeSet<MemberKey>| alerts.remove(key) && alerts.is_empty();
+    pub(crate) fn remove(&mut self, tree: &Tree, key: &AlertKey, alert: &Alert) {
+        let empties = |alerts: &mut BTreeSet<AlertKey>| alerts.remove(key) && alerts.is_empty();
         for (name, _) in tree.groups_of(alert) {
-            if self.groups.get_mut(&name).is_some_and(|group| empties(&mut group.members)) {
+            if self.groups.get_mut(&name).is_some_and(|group| empties(&mut group.alerts)) {
                 self.groups.remove(&name);
             }
             self.changed.insert(name);
@@ -138,7 +137,7 @@ impl Groups {
 
     /// The first rule that inhibits an alert, with one of its sources. Alerts that match both sides of a rule do not inhibit
     /// each other.
-    pub fn inhibiting(&self, tree: &Tree, alert: &Alert) -> Option<(Hold, &MemberKey)> {
+    pub fn inhibiting(&self, tree: &Tree, alert: &Alert) -> Option<(Hold, &AlertKey)> {
         if self.sources.is_empty() {
             return None;
         }
@@ -164,7 +163,7 @@ impl Groups {
         None
     }
 
-    fn first_source(&self, scope: &Scope) -> Option<&MemberKey> {
+    fn first_source(&self, scope: &Scope) -> Option<&AlertKey> {
         self.sources.get(scope)?.first()
     }
 }

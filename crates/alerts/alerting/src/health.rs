@@ -1,7 +1,7 @@
 //! Which receivers are failing, and which notifications that affects. It follows from the queues and the log.
 
 use crate::Alerting;
-use alert_types::{DropReason, Lost, ReceiverKind};
+use alert_types::{DropReason, LostDelivery, ReceiverKind};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
@@ -83,13 +83,13 @@ impl Alerting {
     }
 
     /// Whether a receiver has got the state of a lost event, or a later one.
-    fn is_made_up(&self, lost: &Lost, id: &Name, time: Time) -> bool {
+    fn is_made_up(&self, lost: &LostDelivery, id: &Name, time: Time) -> bool {
         let sent = self.log.key(&lost.topic, &lost.handler, id).and_then(|key| self.log.get(&key).sent);
         sent.is_some_and(|sent| sent.time >= time)
     }
 
     /// The notifications of an alert's current level that were lost, including routed ones.
-    pub fn lost<'a>(&'a self, topic: &'a Name, id: &str) -> impl Iterator<Item = &'a Lost> + use<'a> {
+    pub fn lost<'a>(&'a self, topic: &'a Name, id: &str) -> impl Iterator<Item = &'a LostDelivery> + use<'a> {
         let losses = self
             .history
             .last(id, topic, Time::MAX)

@@ -4,7 +4,7 @@ mod checks;
 
 pub use checks::HoldScope;
 
-use alert_types::{Inhibitors, Silences, Source, Table};
+use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -48,7 +48,12 @@ pub struct Holds {
 
 impl Holds {
     /// The inhibitors that this ends keep holding the alerts that they have withheld `until` a time.
-    pub(crate) fn set_inhibitors(&mut self, source: Source, inhibitors: Vec<Inhibitor>, until: Time) {
+    pub(crate) fn set_inhibitors(
+        &mut self,
+        source: InhibitorSource,
+        inhibitors: Vec<Inhibitor>,
+        until: Time,
+    ) {
         self.changed.extend(inhibitors.iter().cloned().map(Hold::Inhibited));
         for released in self.inhibitors.set(source, inhibitors) {
             self.fading.insert(released.clone(), until);
@@ -60,7 +65,7 @@ impl Holds {
         &mut self,
         task: &str,
         until: Time,
-        is_chosen: impl Fn(&Source) -> bool,
+        is_chosen: impl Fn(&InhibitorSource) -> bool,
     ) {
         let sources = self.inhibitors.of_task(task).filter(|source| is_chosen(source));
         for source in sources.cloned().collect::<Vec<_>>() {

@@ -9,8 +9,7 @@ use std::hash::Hash;
 use std::ops::RangeBounds;
 
 /// Keys in the order of their first change.
-#[deprecated = "RENAME Changed ChangedKeys"]
-pub type Changed<K> = indexmap::IndexSet<K, foldhash::fast::RandomState>;
+pub type ChangedKeys<K> = indexmap::IndexSet<K, foldhash::fast::RandomState>;
 
 /// A hash map that iterates in the order of its keys.
 #[derive(Clone, Debug)]

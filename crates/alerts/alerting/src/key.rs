@@ -1,7 +1,7 @@
 //! The identity of an alert.
 
 use crate::Alert;
-use alert_types::AlertKey;
+use alert_types::EventKey;
 use model::Name;
 use serde::{Deserialize, Serialize};
 
@@ -10,22 +10,21 @@ use serde::{Deserialize, Serialize};
 /// Receivers see less: a handler sees the [`event_key`](Self::event_key), and a routed receiver the
 /// [`fingerprint`](crate::log::fingerprint).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[deprecated = "RENAME MemberKey AlertKey"]
-pub struct MemberKey {
+pub struct AlertKey {
     pub topic: Name,
     pub id: Name,
     /// Empty if no task has raised the alert.
     pub task: Name,
 }
 
-impl MemberKey {
+impl AlertKey {
     /// `id` is the alert's ID as its topic stores it, so that the key shares that memory.
-    pub fn new(topic: &Name, id: &Name, alert: &Alert) -> MemberKey {
-        MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
+    pub fn new(topic: &Name, id: &Name, alert: &Alert) -> AlertKey {
+        AlertKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
     }
 
     /// The view of Kapacitor's handlers and topic API, to which all tasks with this ID report one event.
-    pub fn event_key(&self) -> AlertKey {
+    pub fn event_key(&self) -> EventKey {
         (self.topic.clone(), self.id.clone())
     }
 }

@@ -30,12 +30,12 @@ mod topic;
 mod topics;
 
 pub use apply::{
-    ACKS_MAX, Decision, Orphan, Published, Reason, TaskChange, Terms, TopicDecision, Trial, Verdict,
-    resolved_state,
+    ACKS_MAX, ApplyContext, Decision, Disposition, Orphan, QueueChanges, TaskChange, TopicDecision, Trial,
+    Verdict, resolved_state,
 };
 pub use error::Error;
 pub use hold::{Hold, HoldScope};
-pub use key::MemberKey;
+pub use key::AlertKey;
 pub use marks::Order;
 pub use planner::Planner;
 pub use record::Alert;

@@ -1,7 +1,7 @@
 //! The notification log: what each receiver has of each group. For a handler, a group is one alert ID.
 
-use crate::indexed::{Changed, IndexedMap};
-use crate::{Alert, MemberKey};
+use crate::indexed::{ChangedKeys, IndexedMap};
+use crate::{Alert, AlertKey};
 use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::{ReceiverKind, Table};
 use model::{Level, Name, TagSet, Time};
@@ -35,9 +35,9 @@ pub struct GroupKey {
 /// [kinds](Self::kind).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogEntry {
-    pub sent: Option<Sent>,
+    pub sent: Option<LastDelivery>,
     /// See [`EntryKind::Handler`].
-    pub has: Has,
+    pub has: KnownLevel,
     /// See [`EntryKind::Group`].
     pub listing: Option<Box<Listing>>,
     /// When an escalation began to wait, or a notification was last dropped without a retry.
@@ -56,15 +56,14 @@ pub struct LogEntry {
 #[derive(Clone, Copy, Debug)]
 pub enum EntryKind<'a> {
     /// A handler follows one alert ID, and has one level of it. An empty entry has this kind too.
-    Handler(Has),
+    Handler(KnownLevel),
     /// An integration of the routing tree follows a group, and has a list of its alerts.
     Group(&'a Listing),
 }
 
 /// The level that a handler's receiver has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Has KnownLevel"]
-pub enum Has {
+pub enum KnownLevel {
     /// The topic's, once its queue is delivered, as far as it wants that level.
     #[default]
     Current,
@@ -76,8 +75,7 @@ pub enum Has {
 
 /// The last successful delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Sent LastDelivery"]
-pub struct Sent {
+pub struct LastDelivery {
     pub level: Level,
     /// The time of its event, or of a later event that it corrects.
     pub time: Time,
@@ -98,15 +96,14 @@ pub struct Listing {
     pub labels: TagSet,
     pub timing: Timing,
     /// By [`fingerprint`].
-    pub alerts: Vec<(u64, Listed)>,
+    pub alerts: Vec<(u64, ListedAlert)>,
     pub incident: Incident,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Listed ListedAlert"]
-pub struct Listed {
-    pub key: MemberKey,
-    pub alert: routing::Alert,
+pub struct ListedAlert {
+    pub key: AlertKey,
+    pub alert: routing::RoutedAlert,
     pub recoverable: bool,
     /// The last notification that arrived had it as firing. Otherwise it was left out, or that is unknown.
     pub is_confirmed: bool,
@@ -142,13 +139,13 @@ impl Listing {
         Listing { labels, timing, alerts: Vec::new(), incident: Incident::default() }
     }
 
-    pub fn get(&self, fingerprint: u64) -> Option<&Listed> {
+    pub fn get(&self, fingerprint: u64) -> Option<&ListedAlert> {
         let at = self.alerts.binary_search_by_key(&fingerprint, |(key, _)| *key).ok()?;
         Some(&self.alerts[at].1)
     }
 
     /// Adds the alerts of `older` that it lacks.
-    pub fn include(&mut self, older: Vec<(u64, Listed)>) {
+    pub fn include(&mut self, older: Vec<(u64, ListedAlert)>) {
         self.alerts.extend(older);
         self.alerts.sort_by_key(|(key, _)| *key);
         self.alerts.dedup_by_key(|(key, _)| *key);
@@ -175,16 +172,16 @@ impl LogEntry {
 
     /// Whether a handler has missed an event, or may have.
     pub fn is_behind(&self) -> bool {
-        self.has != Has::Current
+        self.has != KnownLevel::Current
     }
 
     /// The level that a handler's receiver has instead of the current one. If it is unknown, the result differs from `level`.
     pub fn level_instead_of(&self, level: Level) -> Option<Level> {
         let opposite = if level == Level::Ok { Level::Critical } else { Level::Ok };
         match self.has {
-            Has::Current => None,
-            Has::Level(has) => Some(has),
-            Has::Unknown(_) => {
+            KnownLevel::Current => None,
+            KnownLevel::Level(has) => Some(has),
+            KnownLevel::Unknown(_) => {
                 Some(self.sent.map(|sent| sent.level).filter(|sent| *sent != level).unwrap_or(opposite))
             }
         }
@@ -217,7 +214,7 @@ impl LogEntry {
         }
     }
 
-    pub fn listed(&self) -> &[(u64, Listed)] {
+    pub fn listed(&self) -> &[(u64, ListedAlert)] {
         match self.kind() {
             EntryKind::Group(listing) => &listing.alerts,
             EntryKind::Handler(_) => &[],
@@ -227,7 +224,7 @@ impl LogEntry {
 
 static EMPTY: LogEntry = LogEntry {
     sent: None,
-    has: Has::Current,
+    has: KnownLevel::Current,
     listing: None,
     since: None,
     silenced: 0,
@@ -241,10 +238,10 @@ pub struct Log {
     receivers: Table<ReceiverId, Receiver>,
     by_name: BTreeMap<Name, BTreeMap<Name, ReceiverId>>,
     entries: IndexedMap<GroupKey, LogEntry>,
-    changed: Changed<GroupKey>,
+    changed: ChangedKeys<GroupKey>,
     failing: BTreeSet<GroupKey>,
     /// The groups that must be planned again.
-    pub(crate) touched: Changed<GroupKey>,
+    pub(crate) touched: ChangedKeys<GroupKey>,
 }
 
 impl Log {

@@ -1,6 +1,6 @@
 //! The durable queue through which Kapacitor's handlers get every event, in order.
 
-use crate::indexed::Changed;
+use crate::indexed::ChangedKeys;
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec, Table};
 use model::{Event, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -31,8 +31,7 @@ impl Default for OutboxLimits {
 
 /// A delivery that was dropped.
 #[derive(Clone, Debug, PartialEq)]
-#[deprecated = "RENAME Dropped DroppedDelivery"]
-pub struct Dropped {
+pub struct DroppedDelivery {
     pub id: DeliveryId,
     pub topic: Name,
     pub handler: Name,
@@ -57,8 +56,7 @@ pub struct LaneState {
 
 /// A delivery as it is stored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Stored StoredDelivery"]
-pub struct Stored {
+pub struct StoredDelivery {
     /// Number of its event.
     pub event: u64,
     pub topic: Name,
@@ -72,8 +70,7 @@ pub struct Stored {
 
 /// An event that deliveries need.
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Held QueuedEvent"]
-pub struct Held {
+pub struct QueuedEvent {
     pub event: Arc<Event>,
     pub bytes: u64,
     /// Deliveries that still need it.
@@ -86,8 +83,8 @@ pub struct Outbox {
     pub next_delivery: u64,
     /// Bytes of all events, each counted once.
     pub bytes: u64,
-    pub events: BTreeMap<u64, Held>,
-    pub deliveries: BTreeMap<u64, Stored>,
+    pub events: BTreeMap<u64, QueuedEvent>,
+    pub deliveries: BTreeMap<u64, StoredDelivery>,
     pub lanes: BTreeMap<(Name, Name), LaneState>,
     /// Deliveries that wait for an aggregate, by topic and handler: since when, and their numbers.
     pub windows: BTreeMap<(Name, Name), BTreeSet<(Time, u64)>>,
@@ -101,7 +98,7 @@ pub struct Outbox {
     pub variants: Table<u64, u64>,
     /// Topic, handler ID and number of the deliveries that were superseded or moved. The deliverer must forget them.
     pub withdrawn: Vec<(Name, Name, DeliveryId)>,
-    changed: Changed<Row>,
+    changed: ChangedKeys<Row>,
     /// The next event and the next delivery at the last [`Self::take_changed`].
     first_unstored: Option<(u64, u64)>,
 }
@@ -116,8 +113,7 @@ pub enum Row {
 
 /// A delivery to be made.
 #[derive(Clone)]
-#[deprecated = "RENAME New NewDelivery"]
-pub struct New {
+pub struct NewDelivery {
     pub topic: Name,
     pub handler: Arc<HandlerSpec>,
     pub previous_level: Level,
@@ -136,22 +132,22 @@ impl Outbox {
     }
 
     /// Adds an event with its deliveries.
-    pub fn push(&mut self, event: Arc<Event>, new: Vec<New>, now: Time) -> Vec<DeliveryId> {
+    pub fn push(&mut self, event: Arc<Event>, new: Vec<NewDelivery>, now: Time) -> Vec<DeliveryId> {
         if new.is_empty() {
             return Vec::new();
         }
 
         let number = self.next_event;
         self.next_event += 1;
-        self.hold(number, event);
+        self.insert_event(number, event);
         self.changed.insert(Row::Event(number));
 
         let mut ids = Vec::with_capacity(new.len());
-        for New { topic, handler, previous_level } in new {
+        for NewDelivery { topic, handler, previous_level } in new {
             let id = self.next_delivery;
             self.next_delivery += 1;
 
-            let stored = Stored {
+            let stored = StoredDelivery {
                 event: number,
                 topic,
                 handler,
@@ -161,7 +157,7 @@ impl Outbox {
                 next_at: 0,
                 error: String::new(),
             };
-            self.place(id, stored);
+            self.insert_delivery(id, stored);
             self.changed.insert(Row::Delivery(id));
             ids.push(DeliveryId(id));
         }
@@ -169,11 +165,10 @@ impl Outbox {
     }
 
     /// Adds an event. The deliveries that need it must follow.
-    #[deprecated = "RENAME hold insert_event"]
-    pub fn hold(&mut self, number: u64, event: Arc<Event>) {
+    pub fn insert_event(&mut self, number: u64, event: Arc<Event>) {
         let bytes = alert_types::event_bytes(&event);
         self.bytes += bytes;
-        self.events.insert(number, Held { event, bytes, pending: 0 });
+        self.events.insert(number, QueuedEvent { event, bytes, pending: 0 });
     }
 
     /// The limits for one handler when the events of all together may take `bytes_max`. A handler has half of that, or what
@@ -184,8 +179,7 @@ impl Outbox {
     }
 
     /// Adds a delivery. Returns false when its event is missing.
-    #[deprecated = "RENAME place insert_delivery"]
-    pub fn place(&mut self, id: u64, stored: Stored) -> bool {
+    pub fn insert_delivery(&mut self, id: u64, stored: StoredDelivery) -> bool {
         let Some(held) = self.events.get_mut(&stored.event) else {
             return false;
         };
@@ -206,7 +200,7 @@ impl Outbox {
     }
 
     /// Removes a delivery, and also its event and its lane when nothing else needs them.
-    pub fn remove(&mut self, id: DeliveryId) -> Option<Stored> {
+    pub fn remove(&mut self, id: DeliveryId) -> Option<StoredDelivery> {
         let stored = self.deliveries.remove(&id.0)?;
         self.changed.insert(Row::Delivery(id.0));
         self.variants.remove(&id.0);
@@ -295,9 +289,9 @@ impl Outbox {
         for delivery in &deliveries {
             let Some(stored) = self.remove(delivery.id) else { continue };
             if !self.events.contains_key(&stored.event) {
-                self.hold(stored.event, delivery.event.clone());
+                self.insert_event(stored.event, delivery.event.clone());
             }
-            self.place(delivery.id.0, Stored { topic: to.clone(), ..stored });
+            self.insert_delivery(delivery.id.0, StoredDelivery { topic: to.clone(), ..stored });
             if delivery.variant != 0 {
                 self.variants.insert(delivery.id.0, delivery.variant);
             }
@@ -307,17 +301,16 @@ impl Outbox {
     }
 
     /// Drops a delivery, and counts the loss.
-    #[deprecated = "RENAME give_up drop_delivery"]
-    pub fn give_up(&mut self, id: DeliveryId, reason: DropReason) -> Option<Dropped> {
+    pub fn drop_delivery(&mut self, id: DeliveryId, reason: DropReason) -> Option<DroppedDelivery> {
         let event = self.events.get(&self.deliveries.get(&id.0)?.event)?.event.clone();
-        let Stored { topic, handler, error, .. } = self.remove(id)?;
+        let StoredDelivery { topic, handler, error, .. } = self.remove(id)?;
         let waited = alert_types::waits(&handler.kind);
         let handler = handler.id.clone();
 
         let lane = self.lanes.entry((topic.clone(), handler.clone())).or_default();
         *lane.dropped.entry(reason).or_default() += 1;
         self.changed.insert(Row::Lane(topic.clone(), handler.clone()));
-        Some(Dropped { id, topic, handler, reason, event, error, waited })
+        Some(DroppedDelivery { id, topic, handler, reason, event, error, waited })
     }
 
     /// The oldest delivery of a lane, if it must go for the lane to be within its limits.

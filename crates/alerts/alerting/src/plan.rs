@@ -8,9 +8,9 @@ mod summary;
 
 use crate::log::GroupKey;
 use crate::results::{Content, Outcome};
-use crate::subscription::Mode;
+use crate::subscription::DeliveryMode;
 use crate::{Alert, Alerting, Hold};
-use alert_types::AlertKey;
+use alert_types::EventKey;
 use model::{Event, Level, Name, Time};
 use routing::Notification;
 use std::borrow::Cow;
@@ -21,15 +21,14 @@ use std::sync::Arc;
 const SKEW_MAX: Time = 60_000_000_000;
 
 /// What the latest points of firing alerts would report, by task and alert ID. It is not replicated.
-#[deprecated = "RENAME Latest LatestValues"]
-pub type Latest = BTreeMap<(Name, Name), Event>;
+pub type LatestValues = BTreeMap<(Name, Name), Event>;
 
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub now: Time,
     /// When the planner saw a hold of the group end. A delay starts again from there.
     pub released: Option<Time>,
-    pub latest: &'a Latest,
+    pub latest: &'a LatestValues,
 }
 
 #[derive(Clone, Debug)]
@@ -39,12 +38,12 @@ pub struct Plan {
     /// One for each alert that is held.
     pub holds: Vec<Hold>,
     /// Alerts outside of the group whose recoveries or confirmations the receiver needs.
-    pub awaited: Vec<AlertKey>,
+    pub awaited: Vec<EventKey>,
 }
 
 #[derive(Clone, Debug)]
 pub enum Action {
-    Send(Box<Planned>),
+    Send(Box<PlannedNotification>),
     /// Commit this without contacting the receiver.
     Record(Outcome),
     WaitUntil(Time),
@@ -71,8 +70,7 @@ pub enum Reason {
 
 /// A notification of the current state.
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Planned PlannedNotification"]
-pub struct Planned {
+pub struct PlannedNotification {
     pub event: Arc<Event>,
     pub previous_level: Level,
     /// See [`alert_types::Delivery::variant`].
@@ -90,17 +88,20 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     }
 
     let plan = match subscription.mode {
-        Mode::Routed(integration) => group::plan(state, subscription.topic, key, integration, context),
-        Mode::EveryEvent | Mode::Escalation(_) => handler::plan(state, subscription, key, context),
+        DeliveryMode::Routed(integration) => {
+            group::plan(state, subscription.topic, key, integration, context)
+        }
+        DeliveryMode::EveryEvent | DeliveryMode::Escalation(_) => {
+            handler::plan(state, subscription, key, context)
+        }
     };
     freshness::check(state, key, plan, context)
 }
 
 /// The firing alerts of a group.
-#[deprecated = "RENAME members firing_alerts"]
-pub fn members<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
+pub fn firing_alerts<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
     let Some(receiver) = state.log.receivers().get(&key.receiver) else { return Vec::new() };
-    let routed = state.routed_group(key).into_iter().flat_map(|group| &group.members);
+    let routed = state.routed_group(key).into_iter().flat_map(|group| &group.alerts);
     let routed = routed.filter_map(|key| state.topics.by_key(key));
     routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
 }

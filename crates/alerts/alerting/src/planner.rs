@@ -6,7 +6,7 @@ mod late;
 mod takeover;
 
 use crate::log::{Failure, GroupKey, ReceiverId};
-use crate::plan::{Action, Context, Latest, Plan, Planned, Reason, members, plan};
+use crate::plan::{Action, Context, LatestValues, Plan, PlannedNotification, Reason, firing_alerts, plan};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::{Alert, Alerting, Changes, Hold};
 use agenda::{Agenda, Trigger, Watch};
@@ -54,8 +54,7 @@ pub enum Attempt {
 }
 
 #[derive(Debug)]
-#[deprecated = "RENAME Pending PendingNotification"]
-struct Pending {
+struct PendingNotification {
     delivery: Delivery,
     content: Content,
     may_have_arrived: bool,
@@ -64,7 +63,7 @@ struct Pending {
 #[derive(Debug, Default)]
 pub struct Planner {
     agenda: Agenda,
-    pending: BTreeMap<GroupKey, Pending>,
+    pending: BTreeMap<GroupKey, PendingNotification>,
     by_id: BTreeMap<DeliveryId, GroupKey>,
     /// The groups with results that the state does not have yet, and the number of those. They are not planned meanwhile.
     committing: BTreeMap<GroupKey, usize>,
@@ -131,7 +130,7 @@ impl Planner {
         }
 
         let Some(group) = state.routed_group(key) else { return IMMEDIATELY };
-        now.saturating_add(group.members.len() as Time * DEFERRAL_PER_ALERT)
+        now.saturating_add(group.alerts.len() as Time * DEFERRAL_PER_ALERT)
     }
 
     /// Takes back the deliveries whose receivers were renamed, removed or given to another member.
@@ -158,14 +157,14 @@ impl Planner {
 
     /// The alerts of tasks whose latest values the next run should get: those of reminders, and old ones of routed groups.
     pub fn reminded<'a>(&self, state: &'a Alerting, now: Time) -> Vec<&'a Alert> {
-        let context = Context { now, released: None, latest: &Latest::new() };
+        let context = Context { now, released: None, latest: &LatestValues::new() };
         let mut found = Vec::new();
         for key in self.agenda.due(now).take(PLANNED_MAX).filter(|key| !self.pending.contains_key(key)) {
             let is_reminder = self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
             let is_old = |alert: &Alert| {
                 alert.phase.routed.is_some() && now.saturating_sub(alert.phase.since) > VALUES_AGE_MAX
             };
-            let mut alerts = members(state, key);
+            let mut alerts = firing_alerts(state, key);
             alerts.retain(|alert| !alert.source.task.is_empty() && (is_reminder || is_old(alert)));
             if !alerts.is_empty() && matches!(plan(state, key, context).action, Action::Send(_)) {
                 found.extend(alerts);
@@ -175,7 +174,7 @@ impl Planner {
     }
 
     /// Plans groups that are due.
-    pub fn run(&mut self, state: &Alerting, now: Time, latest: &Latest, sender: &mut impl Sender) {
+    pub fn run(&mut self, state: &Alerting, now: Time, latest: &LatestValues, sender: &mut impl Sender) {
         // With the state that is planned below. An alert that has ended since the takeover would otherwise escape both.
         let gained = &std::mem::take(&mut self.gained) & &self.owned;
         for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
@@ -243,13 +242,13 @@ impl Planner {
         &mut self,
         state: &Alerting,
         key: &GroupKey,
-        planned: Planned,
+        planned: PlannedNotification,
         replaced: Option<Delivery>,
         now: Time,
         sender: &mut impl Sender,
     ) {
         let Some(subscription) = state.subscription(key.receiver) else { return };
-        let Planned { event, previous_level, variant, group, content } = planned;
+        let PlannedNotification { event, previous_level, variant, group, content } = planned;
         let id = DeliveryId(DeliveryId::FIRST_PLANNED.0 + self.submitted);
         self.submitted += 1;
 
@@ -279,14 +278,14 @@ impl Planner {
 
         sender.submit(delivery.clone());
         self.by_id.insert(id, key.clone());
-        self.pending.insert(key.clone(), Pending { delivery, content, may_have_arrived: false });
+        self.pending.insert(key.clone(), PendingNotification { delivery, content, may_have_arrived: false });
     }
 
     fn withdraw(&mut self, key: &GroupKey, now: Time, sender: &mut impl Sender) -> Option<Delivery> {
         if !sender.withdraw(&self.pending.get(key)?.delivery) {
             return None;
         }
-        let Pending { delivery, content, may_have_arrived } = self.pending.remove(key)?;
+        let PendingNotification { delivery, content, may_have_arrived } = self.pending.remove(key)?;
         self.by_id.remove(&delivery.id);
         if may_have_arrived {
             self.record(key, Outcome::Uncertain(content), now);
@@ -410,7 +409,7 @@ impl Alerting {
 
     /// The groups whose receivers lack a change, now or once a hold ends. It plans all groups.
     pub fn unsettled(&self, now: Time) -> Vec<GroupKey> {
-        let context = Context { now, released: None, latest: &Latest::new() };
+        let context = Context { now, released: None, latest: &LatestValues::new() };
         let groups = self.log.receivers().keys().flat_map(|id| takeover::groups_of(self, *id));
         let is_behind = |key: &GroupKey| self.log.get(key).is_behind();
         groups.filter(|key| is_behind(key) || plan(self, key, context).reason.is_change()).collect()

@@ -2,7 +2,7 @@
 
 use crate::Hold;
 use crate::received::{self, RECEIVED};
-use alert_types::notification::{UTC_OFFSET, texts};
+use alert_types::notification::{UTC_OFFSET, string_pairs};
 use alert_types::{Ack, HandlerSpec, Labels, event_bytes};
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
 use routing::Severities;
@@ -91,8 +91,7 @@ pub struct Alert {
 
 /// A firing alert as a user saw it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Selected SelectedAlert"]
-pub struct Selected {
+pub struct SelectedAlert {
     pub topic: Name,
     pub id: Name,
     /// `None` selects every source.
@@ -100,7 +99,7 @@ pub struct Selected {
     pub level: Level,
 }
 
-impl Selected {
+impl SelectedAlert {
     pub fn is(&self, alert: &Alert) -> bool {
         alert.is_firing()
             && alert.level() == self.level
@@ -152,7 +151,7 @@ impl Source {
 
     fn annotations(&self, event: &Event) -> TagSet {
         if self.is_received() {
-            texts(event.fields.iter().map(|(name, value)| (name, Some(value))))
+            string_pairs(event.fields.iter().map(|(name, value)| (name, Some(value))))
         } else {
             TagSet::new(event.annotations())
         }
@@ -196,7 +195,7 @@ impl Alert {
     }
 
     /// The topic that its source names, and its ID.
-    pub(crate) fn source_key(&self) -> alert_types::AlertKey {
+    pub(crate) fn source_key(&self) -> alert_types::EventKey {
         (self.source.topic.clone(), self.state.id.as_str().into())
     }
 

@@ -2,7 +2,7 @@
 
 use crate::Alert;
 use crate::log::{GroupKey, LogEntry};
-use alert_types::{AlertKey, Table};
+use alert_types::{EventKey, Table};
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,13 +41,12 @@ pub struct Rejoins {
     pub members: BTreeMap<u64, Option<Time>>,
     /// Whether `fork` or `members` must be stored again.
     pub has_changed: bool,
-    pub unconfirmed: Table<AlertKey, Unconfirmed>,
+    pub unconfirmed: Table<EventKey, UnconfirmedAlert>,
 }
 
 /// An alert that backfilled points may still change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Unconfirmed UnconfirmedAlert"]
-pub struct Unconfirmed {
+pub struct UnconfirmedAlert {
     /// The time of the latest event that a rejoining member has reported.
     pub reported: Option<Time>,
     /// Level and time of the alert node's last event, if the topic ignored it as outdated.
@@ -78,11 +77,11 @@ impl Rejoins {
         !self.members.is_empty()
     }
 
-    pub fn get(&self, topic: &Name, id: &Name) -> Option<&Unconfirmed> {
+    pub fn get(&self, topic: &Name, id: &Name) -> Option<&UnconfirmedAlert> {
         self.unconfirmed.get(&(topic.clone(), id.clone()))
     }
 
-    pub(crate) fn mark(&mut self, topic: &Name, id: &Name) -> &mut Unconfirmed {
+    pub(crate) fn mark(&mut self, topic: &Name, id: &Name) -> &mut UnconfirmedAlert {
         self.unconfirmed.get_or_default((topic.clone(), id.clone()))
     }
 

@@ -1,7 +1,7 @@
 //! Levels that a topic has and its alert node has not, because a user resolved the alert or the topic ignored an event. The
 //! shards give them to the nodes.
 
-use alert_types::AlertKey;
+use alert_types::EventKey;
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,12 +21,12 @@ pub struct Reset {
     index: u64,
 }
 
-pub type Resets = BTreeMap<AlertKey, Reset>;
+pub type Resets = BTreeMap<EventKey, Reset>;
 
 #[derive(Clone, Debug, Default)]
 pub struct PendingResets {
     resets: Arc<Resets>,
-    pub changed: BTreeSet<AlertKey>,
+    pub changed: BTreeSet<EventKey>,
 }
 
 impl Reset {

@@ -1,6 +1,6 @@
 //! What a receiver's owner commits after it has acted on a plan.
 
-use crate::log::{Failure, GroupKey, Listed, Listing};
+use crate::log::{Failure, GroupKey, ListedAlert, Listing};
 use alert_types::{DeliveryId, DropReason};
 use model::{Level, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -60,9 +60,9 @@ impl PlanResult {
     }
 }
 
-pub(crate) fn listed_bytes(alerts: &[(u64, Listed)]) -> u64 {
+pub(crate) fn listed_bytes(alerts: &[(u64, ListedAlert)]) -> u64 {
     const FIXED: usize = 64;
-    let bytes = |(_, Listed { key, alert, .. }): &(u64, Listed)| {
+    let bytes = |(_, ListedAlert { key, alert, .. }): &(u64, ListedAlert)| {
         FIXED + key.id.len() + alert.labels.as_bytes().len() + alert.annotations.as_bytes().len()
     };
     alerts.iter().map(bytes).sum::<usize>() as u64

@@ -1,9 +1,9 @@
 //! The replicated facts, and the operations that keep their parts consistent with each other.
 
-use crate::displaced::Displaced;
+use crate::displaced::DisplacedRecords;
 use crate::groups::{Group, Groups};
 use crate::hold::Holds;
-use crate::indexed::Changed;
+use crate::indexed::ChangedKeys;
 use crate::log::{GroupKey, Log, ReceiverId};
 use crate::marks::Marks;
 use crate::outbox::Outbox;
@@ -12,9 +12,9 @@ use crate::rejoin::{MemberMode, Rejoins};
 use crate::resets::PendingResets;
 use crate::scripts::Scripts;
 use crate::subscription::{Subscription, Tree};
-use crate::{Alert, Hold, HoldScope, MemberKey, Topics, invariants};
+use crate::{Alert, AlertKey, Hold, HoldScope, Topics, invariants};
 use alert_types::notification::Urgency;
-use alert_types::{AlertKey, Delivery, Handler, History, Labels, Role};
+use alert_types::{Delivery, EventKey, Handler, History, Labels, Role};
 use model::{Level, Name, Time};
 use routing::Severities;
 use std::collections::BTreeSet;
@@ -41,19 +41,19 @@ pub struct Alerting {
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,
     pub groups: Groups,
-    pub trial: alert_types::Tracked<crate::Trial>,
-    pub(crate) displaced: Displaced,
+    pub trial: alert_types::TrackedValue<crate::Trial>,
+    pub(crate) displaced: DisplacedRecords,
     pub(crate) changes: Changes,
 }
 
 /// The inputs of `plan` that have changed.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
-    pub(crate) groups: Changed<GroupKey>,
+    pub(crate) groups: ChangedKeys<GroupKey>,
     pub(crate) receivers: BTreeSet<ReceiverId>,
     pub(crate) holds: BTreeSet<Hold>,
     /// Alerts that a plan may [await](crate::plan::Plan::awaited).
-    pub(crate) alerts: BTreeSet<AlertKey>,
+    pub(crate) alerts: BTreeSet<EventKey>,
 }
 
 impl Changes {
@@ -202,7 +202,7 @@ impl Alerting {
         for (name, topic) in self.topics.iter().filter(|(name, _)| self.is_routed(name)) {
             for (id, alert) in topic.firing() {
                 if let Some(tree) = self.tree_of(name, alert) {
-                    groups.add(tree, &MemberKey::new(name, id, alert), alert);
+                    groups.add(tree, &AlertKey::new(name, id, alert), alert);
                 }
             }
         }
@@ -239,13 +239,13 @@ impl Alerting {
         self.displaced.note(topic, before, after, self.clock);
 
         for alert in routed_changes(before, after) {
-            self.groups.remove(tree, &MemberKey::new(topic, id, alert), alert);
+            self.groups.remove(tree, &AlertKey::new(topic, id, alert), alert);
             self.changes.alerts.insert((topic.clone(), id.clone()));
         }
 
         if self.is_routed(topic) {
             for alert in routed_changes(after, before) {
-                self.groups.add(tree, &MemberKey::new(topic, id, alert), alert);
+                self.groups.add(tree, &AlertKey::new(topic, id, alert), alert);
             }
         }
     }

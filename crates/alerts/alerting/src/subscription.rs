@@ -9,14 +9,13 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug)]
 pub struct Subscription<'a> {
     pub topic: &'a Name,
-    /// The filter, the receiver, and for [`Mode::EveryEvent`] the interval between reminders.
+    /// The filter, the receiver, and for [`DeliveryMode::EveryEvent`] the interval between reminders.
     pub handler: &'a Handler,
-    pub mode: Mode<'a>,
+    pub mode: DeliveryMode<'a>,
 }
 
 #[derive(Clone, Copy, Debug)]
-#[deprecated = "RENAME Mode DeliveryMode"]
-pub enum Mode<'a> {
+pub enum DeliveryMode<'a> {
     /// Events go through the queue. A notification is planned only to catch up or to remind.
     EveryEvent,
     /// Alerts go to another topic after a delay.
@@ -29,8 +28,8 @@ impl<'a> Subscription<'a> {
     /// `None` for the handlers that only pass events on.
     pub(crate) fn of_handler(topic: &'a Name, handler: &'a Handler) -> Option<Subscription<'a>> {
         let mode = match &handler.role {
-            Role::Deliver | Role::Aggregate(_) => Mode::EveryEvent,
-            Role::Escalate(escalate) => Mode::Escalation(escalate),
+            Role::Deliver | Role::Aggregate(_) => DeliveryMode::EveryEvent,
+            Role::Escalate(escalate) => DeliveryMode::Escalation(escalate),
             Role::Publish(_) | Role::Route => return None,
         };
         Some(Subscription { topic, handler, mode })
@@ -69,6 +68,6 @@ impl Tree {
         let integrations = self.routes.receivers.get(ReceiverKind::of(topic).routed_name()?)?;
         let mut pairs = integrations.iter().zip(self.handlers.get(topic)?);
         let (integration, handler) = pairs.find(|(integration, _)| *integration.id == *id)?;
-        Some(Subscription { topic, handler, mode: Mode::Routed(integration) })
+        Some(Subscription { topic, handler, mode: DeliveryMode::Routed(integration) })
     }
 }

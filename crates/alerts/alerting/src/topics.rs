@@ -1,9 +1,9 @@
 //! All topics, and which parts of them must be stored again.
 
-use crate::indexed::Changed;
+use crate::indexed::ChangedKeys;
 use crate::record::Source;
-use crate::{Alert, MemberKey, Topic};
-use alert_types::{AlertKey, Handler};
+use crate::{Alert, AlertKey, Topic};
+use alert_types::{EventKey, Handler};
 use model::{Level, Name};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ pub struct Topics {
     sample_bytes: u64,
     pub changed_definitions: BTreeSet<Name>,
     pub changed_counts: BTreeSet<Name>,
-    pub changed_alerts: Changed<AlertKey>,
+    pub changed_alerts: ChangedKeys<EventKey>,
 }
 
 /// The alerts of one task in one topic. There is at least one.
@@ -65,7 +65,7 @@ impl Topics {
         self.with_id(topic, id).iter().find(|alert| *alert.source.task == *task)
     }
 
-    pub fn by_key(&self, key: &MemberKey) -> Option<&Alert> {
+    pub fn by_key(&self, key: &AlertKey) -> Option<&Alert> {
         self.alert(&key.topic, &key.id, &key.task)
     }
 

@@ -6,8 +6,8 @@ mod endings;
 use crate::common;
 use crate::common::{Member, event, handler};
 use alert_types::{Delivery, HandlerSpec, SilenceSpec};
-use alerting::{Error, Reason, Verdict};
-use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Rejection};
+use alerting::{Disposition, Error, Verdict};
+use catalog::{Catalog, Command, OutboxLimits, Outcome, QueueChanges, Rejection};
 use model::{Event, Inhibitor, Level, Purpose, TagSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl Restarting {
         outcome
     }
 
-    fn publish(&mut self, event: Event) -> Published {
+    fn publish(&mut self, event: Event) -> QueueChanges {
         let events = vec![Arc::new(event)];
         let limits = OutboxLimits::default();
         published(self.apply(Command::PublishEvents { events, now: 100, limits }))
@@ -82,7 +82,7 @@ impl Restarting {
     }
 }
 
-fn published(outcome: Result<Outcome, Rejection>) -> Published {
+fn published(outcome: Result<Outcome, Rejection>) -> QueueChanges {
     match outcome {
         Ok(Outcome::Published(published)) => published,
         other => panic!("nothing published: {other:?}"),
@@ -116,20 +116,24 @@ fn alerts_hold_back_those_of_other_tasks() {
     let svc = |index| Event { category: "svc".into(), ..at(index, &["t"], Level::Critical) };
     assert_eq!(member.publish(by(1, Some(vec![holds.clone()]))).deliveries.len(), 1);
     let held = member.publish(svc(2));
-    assert_eq!((held.decisions[0].reason, held.deliveries.len()), (Reason::Inhibited, 0));
+    assert_eq!((held.decisions[0].reason, held.deliveries.len()), (Disposition::Inhibited, 0));
     assert_eq!(member.catalog().topic("t").map(|topic| topic.collected()), Some(1));
     let other_host = Event { tags: TagSet::new([("host", "y")]), ..svc(3) };
-    assert_eq!(member.publish(other_host).decisions[0].reason, Reason::Taken);
+    assert_eq!(member.publish(other_host).decisions[0].reason, Disposition::Accepted);
 
     // It stops inhibiting without an event, and inhibits again.
     let note = Event { purpose: Purpose::Inhibit, topics: vec![], ..by(4, Some(Vec::new())) };
-    assert_eq!(member.publish(note).decisions[0].reason, Reason::NoAlert);
-    assert_eq!(member.publish(svc(5)).decisions[0].reason, Reason::Taken);
+    assert_eq!(member.publish(note).decisions[0].reason, Disposition::NoAlert);
+    assert_eq!(member.publish(svc(5)).decisions[0].reason, Disposition::Accepted);
     member.publish(by(6, Some(vec![holds.clone()])));
-    assert_eq!(member.publish(svc(6)).decisions[0].reason, Reason::AlreadyTaken, "a replay changes nothing");
+    assert_eq!(member.publish(svc(6)).decisions[0].reason, Disposition::Replay, "a replay changes nothing");
     assert_eq!(member.catalog().inhibitors().of_task("b").count(), 1);
     member.apply(Command::StopTask { id: "b".into() }).expect("never refused");
-    assert_eq!(member.publish(svc(7)).decisions[0].reason, Reason::Taken, "a task that stops lets go");
+    assert_eq!(
+        member.publish(svc(7)).decisions[0].reason,
+        Disposition::Accepted,
+        "a task that stops lets go"
+    );
 
     // Late inhibitors are removed when the task starts.
     member.publish(by(8, Some(vec![holds])));
@@ -138,7 +142,7 @@ fn alerts_hold_back_those_of_other_tasks() {
     member
         .apply(Command::StartTask { id: "b".into(), continues: None, definition: vec![], topics: vec![] })
         .expect("defined");
-    assert_eq!(member.publish(svc(9)).decisions[0].reason, Reason::Taken);
+    assert_eq!(member.publish(svc(9)).decisions[0].reason, Disposition::Accepted);
 }
 
 #[test]
@@ -243,7 +247,7 @@ fn an_aggregate_does_not_take_its_own_events() {
 
     let last = published(member.apply(member.closing(2000)));
     let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.handlers);
-    assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Circle));
+    assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Cycle));
     assert_eq!(member.catalog().alerting().outbox.windows.len(), 0, "it ends here");
 }
 
@@ -391,7 +395,7 @@ fn the_topics_of_an_alert_are_brought_to_one_level() {
             member.apply(Command::SetEventState { topic: topic.into(), state }).expect("never refused");
         }
         let made = member.publish(both(1));
-        assert_eq!((made.decisions[0].reason, made.deliveries.len()), (Reason::NoAlert, 0));
+        assert_eq!((made.decisions[0].reason, made.deliveries.len()), (Disposition::NoAlert, 0));
         assert_eq!((level_of(&member, ANON), level_of(&member, "named")), expected);
     }
 }

@@ -1,7 +1,7 @@
 //! Events that are published ahead of those of other tasks.
 
 use crate::common::{Member, event};
-use alerting::{Order, Reason};
+use alerting::{Disposition, Order};
 use catalog::key::Key;
 use catalog::{Command, OutboxLimits, Outcome};
 use model::{Event, Level};
@@ -29,7 +29,7 @@ fn publish(member: &mut Member, order: Order, events: &[(u64, &str)]) -> Vec<u64
 
     member.restart();
     let Ok(Outcome::Published(published)) = outcome else { panic!("{outcome:?}") };
-    let new = published.decisions.iter().filter(|decision| decision.reason == Reason::Taken);
+    let new = published.decisions.iter().filter(|decision| decision.reason == Disposition::Accepted);
     new.map(|decision| decision.identity.index).collect()
 }
 

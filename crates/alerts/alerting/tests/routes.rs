@@ -398,7 +398,7 @@ fn one_command_precedes_a_notification_and_repeats_cause_no_plan() {
 fn an_alert_escalates_although_another_with_its_id_is_acknowledged() {
     let mut story = Story::with("escalate", json!({ "after": "30s", "topic": "boss" }));
     story.level("a", Critical).report("a", Critical, |event| event.task = "other".into());
-    let seen = alerting::record::Selected {
+    let seen = alerting::record::SelectedAlert {
         topic: "cpu".into(),
         id: "a".into(),
         task: Some("other".into()),

@@ -2,7 +2,7 @@
 
 use crate::common::{Member, event, handler, task};
 use alert_types::{DeliveryId, DropReason};
-use alerting::Reason;
+use alerting::Disposition;
 use catalog::{Command, Error, OutboxLimits, Outcome, Rejection, Status, TaskPatch};
 use model::Level;
 
@@ -55,8 +55,8 @@ fn each_event_is_taken_once() {
 
     member.restart();
     let again = member.publish(vec![critical(1), critical(2), critical(3)], OutboxLimits::default());
-    let reasons: Vec<Reason> = again.decisions.iter().map(|decision| decision.reason).collect();
-    assert_eq!(reasons, [Reason::AlreadyTaken, Reason::AlreadyTaken, Reason::Taken]);
+    let reasons: Vec<Disposition> = again.decisions.iter().map(|decision| decision.reason).collect();
+    assert_eq!(reasons, [Disposition::Replay, Disposition::Replay, Disposition::Accepted]);
     assert_eq!(again.deliveries.len(), 1);
 }
 

@@ -4,17 +4,17 @@ use crate::common::owner::Owner;
 use crate::common::{Member, event, handler, silence};
 use alert_types::{DropReason, HandlerSpec};
 use alerting::received::{self, RECEIVED, RECEIVED_MAX};
-use alerting::{Alerting, Order, Published, RECOVERED_MAX, Terms, Verdict};
+use alerting::{Alerting, ApplyContext, Order, QueueChanges, RECOVERED_MAX, Verdict};
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
 use model::{Event, Purpose, TagSet};
 use std::sync::Arc;
 
-fn terms() -> Terms {
-    Terms { now: 100, limits: OutboxLimits::default() }
+fn terms() -> ApplyContext {
+    ApplyContext { now: 100, limits: OutboxLimits::default() }
 }
 
-fn report(state: &mut Alerting, id: &str, level: Level, change: impl FnOnce(&mut Event)) -> Published {
+fn report(state: &mut Alerting, id: &str, level: Level, change: impl FnOnce(&mut Event)) -> QueueChanges {
     state.revision += 1;
     let mut event = event(0, state.revision, &["t"], id, level);
     change(Arc::make_mut(&mut event));
@@ -199,8 +199,12 @@ fn a_received_alert_fires_under_a_new_key_after_a_manual_resolve() {
         state.receive(&[received("e", 10, None)], terms()).unwrap().deliveries[0].key()
     };
     let first = fire(&mut state);
-    let seen =
-        alerting::record::Selected { topic: RECEIVED.into(), id: "e".into(), task: None, level: Critical };
+    let seen = alerting::record::SelectedAlert {
+        topic: RECEIVED.into(),
+        id: "e".into(),
+        task: None,
+        level: Critical,
+    };
     state.resolve(&[seen], "", "", terms()).unwrap();
     assert_ne!(fire(&mut state), first);
 }

@@ -144,7 +144,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Change, Line, Threshold};
+    use crate::{LevelMark, Line, Threshold};
 
     const MINUTE: i64 = 60_000_000_000;
 
@@ -153,7 +153,7 @@ mod tests {
             title: "used_percent".into(),
             lines: vec![Line { name: "<a>".into(), points }],
             thresholds: vec![Threshold { level: Level::Critical, value: 90.0 }],
-            changes: vec![Change { time: 20 * MINUTE, level: Level::Critical }],
+            changes: vec![LevelMark { time: 20 * MINUTE, level: Level::Critical }],
             now: Some(30 * MINUTE),
         }
     }

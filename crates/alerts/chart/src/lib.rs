@@ -19,7 +19,7 @@ pub struct Chart {
     pub lines: Vec<Line>,
     pub thresholds: Vec<Threshold>,
     /// Level changes of an alert, in order of time. The time between them is shaded.
-    pub changes: Vec<Change>,
+    pub changes: Vec<LevelMark>,
     /// The present, at which the time axis ends. Without it, the axis ends at the latest point.
     pub now: Option<Time>,
 }
@@ -74,8 +74,7 @@ pub struct Threshold {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Change LevelMark"]
-pub struct Change {
+pub struct LevelMark {
     pub time: Time,
     pub level: Level,
 }

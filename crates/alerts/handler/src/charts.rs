@@ -3,7 +3,7 @@
 use crate::Retry;
 use crate::deliver::{span, wall_clock};
 use crate::message::is_summary;
-use alert_types::{AlertKey, Delivery};
+use alert_types::{Delivery, EventKey};
 use config::Config;
 use parking_lot::Mutex;
 use std::pin::Pin;
@@ -25,7 +25,7 @@ const QUEUED_MAX: Duration = Duration::from_secs(3);
 /// Resolves to a PNG, or to `None` if the alert has no chart. It is dropped at its deadline.
 pub type Rendering = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
 
-type Render = dyn Fn(AlertKey) -> Rendering + Send + Sync;
+type Render = dyn Fn(EventKey) -> Rendering + Send + Sync;
 
 /// Where charts come from, and the rate limit that all handlers share. Cheap to clone.
 #[derive(Clone, Default)]

@@ -1,7 +1,7 @@
 //! Reads the file that defines a topic handler, and warns about definitions that are valid but misleading.
 
 use crate::{KINDS, OptionDef, OptionKind, Secrets};
-use alert_types::{HandlerSpec, Matcher};
+use alert_types::{HandlerSpec, MatchExpression};
 use files::Document;
 use serde_json::{Map, Value};
 
@@ -140,7 +140,7 @@ pub fn warnings(spec: &HandlerSpec) -> Vec<String> {
         .iter()
         .filter_map(of_option)
         .chain(retired)
-        .chain(Matcher::warnings(&spec.matching))
+        .chain(MatchExpression::warnings(&spec.matching))
         .collect()
 }
 
@@ -166,7 +166,7 @@ fn has_template(value: &Value) -> bool {
 fn holds_strings(kind: OptionKind) -> bool {
     matches!(
         kind,
-        OptionKind::Text | OptionKind::Id | OptionKind::Texts | OptionKind::Map | OptionKind::Objects(_)
+        OptionKind::Text | OptionKind::Id | OptionKind::Strings | OptionKind::Map | OptionKind::Objects(_)
     )
 }
 

@@ -25,9 +25,9 @@ pub(crate) use runner::sleep_until;
 pub use stats::LaneStats;
 
 use crate::trial::Gate;
-use crate::{Handlers, Rendering, Retry, Service, ServiceTest, Services, Unusable, service_test};
+use crate::{Handlers, Rendering, Retry, Service, ServiceProblem, ServiceTest, Services, service_test};
 use alert_types::spec::Options;
-use alert_types::{AlertKey, Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert_types::{Delivery, DeliveryId, DropReason, EventKey, HandlerSpec};
 use arc_swap::ArcSwap;
 use lane::Lane;
 use model::{Name, Time};
@@ -72,8 +72,7 @@ impl Default for Settings {
 
 /// The result of a delivery or of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Report DeliveryReport"]
-pub enum Report {
+pub enum DeliveryReport {
     /// Unless it is planned, the deliverer keeps it until [`Deliverer::forget`].
     Delivered { id: DeliveryId },
     /// An attempt failed; another one follows.
@@ -87,8 +86,7 @@ pub enum Report {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Drained DrainResult"]
-pub struct Drained {
+pub struct DrainResult {
     /// Deliveries that were not made, because they wait for their next attempt or time ran out.
     pub left: usize,
 }
@@ -105,7 +103,7 @@ pub struct Deliverer {
 struct Shared {
     settings: Settings,
     handlers: ArcSwap<Handlers>,
-    reports: mpsc::Sender<Report>,
+    reports: mpsc::Sender<DeliveryReport>,
     runtime: Handle,
     lanes: Mutex<BTreeMap<LaneName, Arc<Lane>>>,
     /// Successful deliveries that the outbox may still have. They enter it under the lock of their lane, so that none is
@@ -125,7 +123,7 @@ impl Deliverer {
     pub fn new(
         settings: Settings,
         handlers: Handlers,
-        reports: mpsc::Sender<Report>,
+        reports: mpsc::Sender<DeliveryReport>,
         runtime: Handle,
     ) -> Deliverer {
         let shared = Shared {
@@ -149,7 +147,7 @@ impl Deliverer {
         &self.shared.gate
     }
 
-    pub fn check(&self, spec: &HandlerSpec) -> Result<(), crate::Error> {
+    pub fn check(&self, spec: &HandlerSpec) -> Result<(), crate::BuildError> {
         self.shared.handlers.load().build(spec).map(|_| ())
     }
 
@@ -163,7 +161,7 @@ impl Deliverer {
     }
 
     /// Sets the renderer of the charts that `chart-handlers` attach. It gets an alert's topic and ID.
-    pub fn set_chart_source(&self, render: impl Fn(AlertKey) -> Rendering + Send + Sync + 'static) {
+    pub fn set_chart_source(&self, render: impl Fn(EventKey) -> Rendering + Send + Sync + 'static) {
         self.shared.handlers.load().services().charts.set(Box::new(render));
     }
 
@@ -172,12 +170,12 @@ impl Deliverer {
     }
 
     /// The service that a handler needs and cannot use as the server is configured.
-    pub fn unusable(&self, spec: &HandlerSpec) -> Option<(Service, Unusable)> {
+    pub fn unusable(&self, spec: &HandlerSpec) -> Option<(Service, ServiceProblem)> {
         self.shared.handlers.load().unusable(spec)
     }
 
     /// Services that are enabled but cannot be used.
-    pub fn broken_services(&self) -> BTreeSet<(Service, Unusable)> {
+    pub fn broken_services(&self) -> BTreeSet<(Service, ServiceProblem)> {
         self.shared.handlers.load().broken_services()
     }
 
@@ -257,7 +255,7 @@ impl Deliverer {
     }
 
     /// Fails if these services cannot replace the current ones.
-    pub fn check_services(&self, services: Services) -> Result<(), crate::Error> {
+    pub fn check_services(&self, services: Services) -> Result<(), crate::BuildError> {
         let before = self.shared.handlers.load();
         before.with(services).check(&before)
     }
@@ -301,8 +299,7 @@ impl Deliverer {
     }
 
     /// Removes a delivery that the outbox has evicted. Counts and logs it as dropped if it was still queued.
-    #[deprecated = "RENAME give_up evict"]
-    pub fn give_up(&self, topic: &Name, handler: &Name, id: DeliveryId, reason: DropReason) {
+    pub fn evict(&self, topic: &Name, handler: &Name, id: DeliveryId, reason: DropReason) {
         if let Some(lane) = self.lane(topic, handler) {
             lane.evict(id, reason);
         }
@@ -373,7 +370,7 @@ impl Deliverer {
 
     /// Stops accepting deliveries and sends those that are due. Attempts that are still in flight after `limit` are
     /// aborted. The remaining deliveries stay in the outbox.
-    pub async fn drain(&self, limit: Duration) -> Drained {
+    pub async fn drain(&self, limit: Duration) -> DrainResult {
         self.shared.closing.store(true, Ordering::Release);
         let lanes: Vec<Arc<Lane>> = self.shared.lanes.lock().values().cloned().collect();
         for lane in &lanes {
@@ -385,7 +382,7 @@ impl Deliverer {
         if tokio::time::timeout(limit, all).await.is_err() {
             runners.shutdown().await;
         }
-        Drained { left: lanes.iter().map(|lane| lane.queued()).sum() }
+        DrainResult { left: lanes.iter().map(|lane| lane.queued()).sum() }
     }
 
     fn run(&self, lane: Arc<Lane>) {

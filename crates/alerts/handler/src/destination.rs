@@ -1,7 +1,7 @@
 //! Rate limits of receivers. All lanes that send to one URL or key share a [`Destination`], so a `Retry-After` pauses
 //! them all. For a while after the pause they take turns, so that a limit that still holds costs one request.
 
-use crate::{Cause, DeliveryError, Pause, Settings};
+use crate::{DeliveryError, FailureCause, Pause, Settings};
 use limits::Backoff;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -109,7 +109,7 @@ impl Destination {
             return None;
         };
 
-        if error.cause != Cause::RateLimit && error.retry_after.is_none() {
+        if error.cause != FailureCause::RateLimit && error.retry_after.is_none() {
             return None;
         }
 

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 /// A handler definition that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[deprecated = "RENAME Error BuildError"]
-pub enum Error {
+pub enum BuildError {
     #[error("unsupported action kind {kind:?}{}", hint(.nearest))]
     UnknownKind {
         kind: String,
@@ -47,8 +46,7 @@ fn hint(nearest: &Option<String>) -> String {
 
 /// What the deliverer can do about a failure, apart from retrying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-#[deprecated = "RENAME Cause FailureCause"]
-pub enum Cause {
+pub enum FailureCause {
     Other,
     /// The receiver refused what the notification contains, and may accept a minimal one.
     Content,
@@ -66,7 +64,7 @@ pub struct DeliveryError {
     pub retryable: bool,
     /// The receiver asked not to be tried again before this time has passed.
     pub retry_after: Option<Duration>,
-    pub cause: Cause,
+    pub cause: FailureCause,
     /// The recipients that have the notification, if only others failed.
     pub reached: Box<[String]>,
     /// The message of the log line, in Kapacitor's words.
@@ -82,7 +80,7 @@ impl DeliveryError {
         DeliveryError {
             retryable: true,
             retry_after: None,
-            cause: Cause::Other,
+            cause: FailureCause::Other,
             reached: Box::default(),
             what,
             error: error.to_string(),
@@ -91,12 +89,11 @@ impl DeliveryError {
     }
 
     /// A failure that a retry would repeat.
-    #[deprecated = "RENAME lasting permanent"]
-    pub fn lasting(what: &'static str, error: impl ToString) -> DeliveryError {
+    pub fn permanent(what: &'static str, error: impl ToString) -> DeliveryError {
         DeliveryError { retryable: false, ..DeliveryError::retryable(what, error) }
     }
 
-    pub fn caused_by(self, cause: Cause) -> DeliveryError {
+    pub fn caused_by(self, cause: FailureCause) -> DeliveryError {
         DeliveryError { cause, ..self }
     }
 

@@ -49,10 +49,10 @@ use crate::http::{Clients, Endpoints};
 use crate::links::Links;
 use crate::mail::Mailer;
 use crate::message::MessageTemplates;
-use crate::options::Options;
+use crate::options::CheckedOptions;
 use crate::service_test::{self, TestOption};
 use crate::settings;
-use crate::{DeliveryError, Error, OptionDef, Unusable};
+use crate::{BuildError, DeliveryError, OptionDef, ServiceProblem};
 use alert_types::{Delivery, HandlerSpec};
 use arc_swap::ArcSwapOption;
 use config::Config;
@@ -66,7 +66,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// All kinds, sorted by name.
-pub static KINDS: &[&Kind] = &[
+pub static KINDS: &[&HandlerKind] = &[
     &inside::AGGREGATE,
     &alerta::KIND,
     &alertmanager::KIND,
@@ -108,8 +108,7 @@ pub static KINDS: &[&Kind] = &[
 /// Describes a kind of handler. Its TICKscript method, option checks, service test and reference page are derived from
 /// this.
 #[derive(Debug)]
-#[deprecated = "RENAME Kind HandlerKind"]
-pub struct Kind {
+pub struct HandlerKind {
     /// The name in the definition of a topic handler.
     pub name: &'static str,
     /// The name of the options in Kapacitor's errors.
@@ -120,14 +119,13 @@ pub struct Kind {
     pub method: Option<Method>,
     pub options: &'static [OptionDef],
     /// Its section of the configuration, and the name of its service test. Empty for kinds that have neither.
-    #[deprecated = "RENAME table section"]
-    pub table: &'static str,
+    pub section: &'static str,
     /// The options of its test.
     pub test: &'static [TestOption],
-    build: fn(&Options<'_>, &Services) -> BuildResult,
+    build: fn(&CheckedOptions<'_>, &Services) -> BuildResult,
 }
 
-pub type BuildResult = Result<Arc<dyn Handler>, Error>;
+pub type BuildResult = Result<Arc<dyn ReceiverClient>, BuildError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -161,8 +159,7 @@ impl Retry {
 
 /// Sends notifications to one receiver. It is built from a handler's definition or from an integration of the routing
 /// tree.
-#[deprecated = "RENAME Handler ReceiverClient"]
-pub trait Handler: Send + Sync {
+pub trait ReceiverClient: Send + Sync {
     fn limits(&self) -> Limits;
 
     /// Makes one attempt. If the receiver accepts an idempotency key, send [`Delivery::key`].
@@ -174,7 +171,7 @@ pub trait Handler: Send + Sync {
     }
 
     /// Why no attempt can succeed as the server is configured.
-    fn unusable(&self) -> Option<&Unusable> {
+    fn unusable(&self) -> Option<&ServiceProblem> {
         None
     }
 }
@@ -230,10 +227,10 @@ pub struct Handlers {
 }
 
 /// Builds the handler that tests a service, unless it has none.
-fn build_test(handlers: &Handlers, kind: &Kind) -> Result<(), Error> {
-    match service_test::delivery(handlers.config(), kind.table, &Map::new(), 0) {
+fn build_test(handlers: &Handlers, kind: &HandlerKind) -> Result<(), BuildError> {
+    match service_test::delivery(handlers.config(), kind.section, &Map::new(), 0) {
         Some(Ok(delivery)) => handlers.build(&delivery.handler).map(drop),
-        Some(Err(why)) => Err(Error::Invalid(why)),
+        Some(Err(why)) => Err(BuildError::Invalid(why)),
         None => Ok(()),
     }
 }
@@ -278,7 +275,7 @@ impl Handlers {
     }
 
     /// Fails if a service that was usable `before` cannot be used with its new settings.
-    pub fn check(&self, before: &Handlers) -> Result<(), Error> {
+    pub fn check(&self, before: &Handlers) -> Result<(), BuildError> {
         let config = self.config();
         let old = before.config();
         if config.kafka != old.kafka {
@@ -294,8 +291,8 @@ impl Handlers {
 
     /// The methods of scripts that need no options, because the configuration has all of them.
     pub fn ready_methods(&self) -> Vec<&'static str> {
-        let is_ready = |kind: &&&Kind| {
-            settings::is_on(self.config(), kind.table, "enabled")
+        let is_ready = |kind: &&&HandlerKind| {
+            settings::is_on(self.config(), kind.section, "enabled")
                 && self.build(&HandlerSpec::new("ready", kind.name, Map::new())).is_ok()
         };
         KINDS.iter().filter(is_ready).filter_map(|kind| Some(kind.method.as_ref()?.name)).collect()
@@ -305,7 +302,7 @@ impl Handlers {
     /// too, because it is still stored.
     pub fn build(&self, spec: &HandlerSpec) -> BuildResult {
         let kind = find(&spec.kind)?;
-        let invalid = |error: alert_types::Error| Error::Invalid(error.to_string());
+        let invalid = |error: alert_types::DefinitionError| BuildError::Invalid(error.to_string());
         let mut given = spec.options.clone();
 
         // These options are for the planner, and the kind would reject them as unknown.
@@ -314,29 +311,29 @@ impl Handlers {
             given.retain(|name, _| !planner_options.iter().any(|option| name.eq_ignore_ascii_case(option)));
         }
 
-        let options = Options::check(kind.name, kind.config, kind.options, &given)?;
+        let options = CheckedOptions::check(kind.name, kind.config, kind.options, &given)?;
         alert_types::Role::of(spec).map_err(invalid)?;
         alert_types::role::repeat_interval(spec).map_err(invalid)?;
         alert_types::catches_up(spec).map_err(invalid)?;
 
         let handler = (kind.build)(&options, &self.services)?;
         if self.is_disabled(kind.name) {
-            return Err(Error::Disabled(kind.name.to_owned()));
+            return Err(BuildError::Disabled(kind.name.to_owned()));
         }
         Ok(handler)
     }
 }
 
-pub fn find(name: &str) -> Result<&'static Kind, Error> {
+pub fn find(name: &str) -> Result<&'static HandlerKind, BuildError> {
     KINDS.iter().copied().find(|kind| kind.name == name).ok_or_else(|| {
         let nearest = tick::did_you_mean(name, KINDS.iter().map(|kind| kind.name));
-        Error::UnknownKind { kind: name.to_owned(), nearest: nearest.map(str::to_owned) }
+        BuildError::UnknownKind { kind: name.to_owned(), nearest: nearest.map(str::to_owned) }
     })
 }
 
 /// The kinds that scripts can open, for the compiler.
 pub fn inline_kinds() -> Vec<InlineKind> {
-    let inline = |kind: &&'static Kind| {
+    let inline = |kind: &&'static HandlerKind| {
         let properties = kind.options.iter().flat_map(|option| {
             option.properties.iter().map(|&name| Property { name, option: option.name, set: option.set })
         });
@@ -348,20 +345,20 @@ pub fn inline_kinds() -> Vec<InlineKind> {
 /// The handlers that the configuration adds to every alert.
 pub fn global(config: &Config) -> GlobalHandlers {
     let global = KINDS.iter().filter(|kind| {
-        settings::is_on(config, kind.table, "enabled") && settings::is_on(config, kind.table, "global")
+        settings::is_on(config, kind.section, "enabled") && settings::is_on(config, kind.section, "global")
     });
-    let kinds: Vec<&Kind> = global.copied().collect();
+    let kinds: Vec<&HandlerKind> = global.copied().collect();
 
     GlobalHandlers {
         state_changes_only: kinds
             .iter()
-            .any(|kind| settings::is_on(config, kind.table, "state-changes-only")),
+            .any(|kind| settings::is_on(config, kind.section, "state-changes-only")),
         kinds: kinds.iter().map(|kind| kind.name).collect(),
     }
 }
 
 /// Returns Kapacitor's error for a task that does not start because a handler of its script cannot be created.
-pub fn failed_to_create(kind: &str, why: Error) -> String {
+pub fn failed_to_create(kind: &str, why: BuildError) -> String {
     let method = find(kind).ok().and_then(|kind| kind.method.as_ref());
     match method.map_or("", |method| method.failed) {
         "" => format!("failed to create {kind} alert handler: {why}"),

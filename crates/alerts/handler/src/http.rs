@@ -1,6 +1,6 @@
 //! Shared by HTTP handlers: clients, named endpoints, and the errors that responses stand for.
 
-use crate::{Cause, DeliveryError, Error};
+use crate::{BuildError, DeliveryError, FailureCause};
 use http_client::{Connection, Tls, beginning, retry_after};
 use parking_lot::Mutex;
 use reqwest::{Client, Response, StatusCode, header};
@@ -33,16 +33,16 @@ pub struct Clients(Arc<Mutex<Vec<(Connection, Client)>>>);
 
 impl Clients {
     /// The client that verifies certificates, or the one that accepts any.
-    pub fn get(&self, skip_verification: bool) -> Result<Client, Error> {
+    pub fn get(&self, skip_verification: bool) -> Result<Client, BuildError> {
         self.with(&Tls { insecure_skip_verify: skip_verification, ..Tls::default() }.into())
     }
 
-    pub fn with(&self, connection: &Connection) -> Result<Client, Error> {
+    pub fn with(&self, connection: &Connection) -> Result<Client, BuildError> {
         let mut clients = self.0.lock();
         if let Some((_, client)) = clients.iter().find(|(known, _)| known == connection) {
             return Ok(client.clone());
         }
-        let client = http_client::client_for_receivers(connection).map_err(Error::Invalid)?;
+        let client = http_client::client_for_receivers(connection).map_err(BuildError::Invalid)?;
         clients.push((connection.clone(), client.clone()));
         Ok(client)
     }
@@ -60,8 +60,8 @@ pub fn no_response(error: reqwest::Error) -> DeliveryError {
     }
 }
 
-pub(crate) fn cause_of(error: &reqwest::Error) -> Cause {
-    if error.is_builder() || error.is_connect() { Cause::Other } else { Cause::NoResponse }
+pub(crate) fn cause_of(error: &reqwest::Error) -> FailureCause {
+    if error.is_builder() || error.is_connect() { FailureCause::Other } else { FailureCause::NoResponse }
 }
 
 /// An error of a request, with the host in place of the URL, which may hold a secret.
@@ -88,12 +88,12 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
 /// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are refusals.
 pub(crate) fn rejected(status: StatusCode, what: &'static str, body: String) -> DeliveryError {
     let (retryable, cause) = match status.as_u16() {
-        400 | 413 | 422 => (false, Cause::Content),
-        504 => (true, Cause::NoResponse),
-        429 => (true, Cause::RateLimit),
-        code => (code == 408 || status.is_server_error(), Cause::Other),
+        400 | 413 | 422 => (false, FailureCause::Content),
+        504 => (true, FailureCause::NoResponse),
+        429 => (true, FailureCause::RateLimit),
+        code => (code == 408 || status.is_server_error(), FailureCause::Other),
     };
-    DeliveryError { retryable, cause, ..DeliveryError::lasting(what, body).with("code", status.as_u16()) }
+    DeliveryError { retryable, cause, ..DeliveryError::permanent(what, body).with("code", status.as_u16()) }
 }
 
 /// 2xx is success.
@@ -129,15 +129,14 @@ pub struct Post<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Posted PostResponse"]
-pub struct Posted {
+pub struct PostResponse {
     pub status: u16,
     /// The beginning of the body, if it was captured.
     pub body: Vec<u8>,
 }
 
 /// Fails only if there is no response.
-pub async fn post(clients: &Clients, post: Post<'_>) -> Result<Posted, String> {
+pub async fn post(clients: &Clients, post: Post<'_>) -> Result<PostResponse, String> {
     let client = clients.get(false).map_err(|error| error.to_string())?;
     let mut headers = header::HeaderMap::new();
     for (name, value) in post.headers {
@@ -156,7 +155,7 @@ pub async fn post(clients: &Clients, post: Post<'_>) -> Result<Posted, String> {
     let status = response.status();
     let wanted = post.capture && !status.is_success();
     let body = if wanted { beginning(response, RESPONSE_BYTES_MAX).await } else { Vec::new() };
-    Ok(Posted { status: status.as_u16(), body })
+    Ok(PostResponse { status: status.as_u16(), body })
 }
 
 /// Returns the body whatever the status, as Kapacitor does. Fails when it has more than `bytes_max` bytes.

@@ -34,12 +34,13 @@ mod web;
 
 pub use charts::Rendering;
 pub use deliver::{
-    Deliverer, Drained, LaneStats, Pause, Peers, RemoteAttempt, RemoteResult, Report, Settings,
+    Deliverer, DeliveryReport, DrainResult, LaneStats, Pause, Peers, RemoteAttempt, RemoteResult, Settings,
 };
 pub use deprecation::deprecation;
-pub use error::{Cause, DeliveryError, Error};
+pub use error::{BuildError, DeliveryError, FailureCause};
 pub use handlers::{
-    Handler, Handlers, KINDS, Kind, Limits, Retry, Services, failed_to_create, global, inline_kinds,
+    HandlerKind, Handlers, KINDS, Limits, ReceiverClient, Retry, Services, failed_to_create, global,
+    inline_kinds,
 };
 pub use http::{Endpoint, Endpoints};
 pub use manual::manual;
@@ -48,4 +49,4 @@ pub use options::{OptionDef, OptionKind};
 pub use references::Secrets;
 pub use secrets::{restore_secrets, shown_options};
 pub use service_test::ServiceTest;
-pub use unusable::{Service, Unusable};
+pub use unusable::{Service, ServiceProblem};

@@ -60,7 +60,11 @@ impl Links {
     }
 
     /// Tasks may share an ID. `alertname` is the task, unless a tag overrides it.
-    pub fn routed(&self, (topic, id): &alert_types::AlertKey, alert: &routing::Alert) -> Option<String> {
+    pub fn routed(
+        &self,
+        (topic, id): &alert_types::EventKey,
+        alert: &routing::RoutedAlert,
+    ) -> Option<String> {
         self.base.as_ref()?;
         let Some(task) = alert.labels.get("alertname") else { return self.alert(topic, id) };
         self.console(&format!("/alert?topic={}&id={}&task={}", escape(topic), escape(id), escape(task)))

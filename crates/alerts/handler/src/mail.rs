@@ -9,7 +9,7 @@ pub(crate) use server::{Security, Server};
 
 use crate::http::{Clients, chain};
 use crate::web::FAILED;
-use crate::{Cause, DeliveryError, Error};
+use crate::{BuildError, DeliveryError, FailureCause};
 use config::Config;
 use connect::Connector;
 use lettre::Address;
@@ -33,7 +33,7 @@ pub struct Mailer(Arc<OnceLock<Arc<Pool>>>);
 
 impl Mailer {
     /// The pool connects with the first message.
-    pub(crate) fn pool(&self, config: &Config, clients: &Clients) -> Result<Arc<Pool>, Error> {
+    pub(crate) fn pool(&self, config: &Config, clients: &Clients) -> Result<Arc<Pool>, BuildError> {
         if let Some(pool) = self.0.get() {
             return Ok(pool.clone());
         }
@@ -58,7 +58,7 @@ pub(crate) struct Pool {
 
 impl Pool {
     /// An `idle_timeout` of zero stands for the default.
-    pub fn new(server: Server, clients: &Clients, idle_timeout: Duration) -> Result<Arc<Pool>, Error> {
+    pub fn new(server: Server, clients: &Clients, idle_timeout: Duration) -> Result<Arc<Pool>, BuildError> {
         Ok(Arc::new(Pool {
             connector: Connector::new(server, clients)?,
             idle_timeout: if idle_timeout.is_zero() { IDLE_TIMEOUT } else { idle_timeout },
@@ -165,7 +165,7 @@ impl Session<'_> {
             // One write: a terminator that is written separately waits 40 ms for the server's delayed ACK.
             self.connection.command(terminated(message)).await.map_err(|error| match failed(&error) {
                 error if error.retryable => error,
-                error => error.caused_by(Cause::Content),
+                error => error.caused_by(FailureCause::Content),
             })?;
         }
         Ok(refused)
@@ -188,7 +188,7 @@ fn code(error: &smtp::Error) -> Option<u16> {
 fn failed(error: &smtp::Error) -> DeliveryError {
     let failed = DeliveryError::retryable(FAILED, chain(error));
     match code(error) {
-        Some(421) => failed.caused_by(Cause::RateLimit),
+        Some(421) => failed.caused_by(FailureCause::RateLimit),
         // The server requires a login or TLS. Notifications wait until the configuration provides it.
         Some(530) => failed,
         _ => DeliveryError { retryable: !error.is_permanent(), ..failed },

@@ -2,7 +2,7 @@
 
 mod settings;
 
-use crate::{KINDS, Kind};
+use crate::{HandlerKind, KINDS};
 use std::fmt::Write;
 
 const HEAD: &str = "# Handler reference
@@ -106,7 +106,7 @@ pub fn manual() -> String {
     page
 }
 
-fn section(page: &mut String, kind: &Kind) -> std::fmt::Result {
+fn section(page: &mut String, kind: &HandlerKind) -> std::fmt::Result {
     write!(page, "\n## {}\n\n{}", kind.name, kind.about)?;
     match &kind.method {
         Some(method) => write!(page, " In a script: `.{}()`.", method.name)?,
@@ -122,5 +122,5 @@ fn section(page: &mut String, kind: &Kind) -> std::fmt::Result {
         let properties: Vec<String> = option.properties.iter().map(|name| format!("`.{name}()`")).collect();
         writeln!(page, "| `{}` | {} | {} |", option.name, properties.join(" "), option.about)?;
     }
-    settings::write(page, kind.table)
+    settings::write(page, kind.section)
 }

@@ -1,7 +1,7 @@
 //! Escapes the values in a message for the markup of a chat service. What the template's author wrote stays.
 
 use crate::web::clip;
-use template::{Marked, Origin};
+use template::{MarkedText, Origin};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Markup {
@@ -26,7 +26,7 @@ const BACKTICK: &str = "\u{2cb}";
 
 impl Markup {
     /// Shortens the message to `chars_max` characters, not counting escapes, and escapes its values.
-    pub fn escape(self, message: &Marked, chars_max: usize) -> String {
+    pub fn escape(self, message: &MarkedText, chars_max: usize) -> String {
         let mut out = String::new();
         let mut closer = "";
         for (origin, text) in shortened(&self.resolve_trusted(message), chars_max).parts() {
@@ -43,13 +43,13 @@ impl Markup {
 
     /// [`Self::escape`] for a string that is one value.
     pub fn escape_value(self, text: &str, chars_max: usize) -> String {
-        self.escape(&Marked::new(Origin::Value, text), chars_max)
+        self.escape(&MarkedText::new(Origin::Value, text), chars_max)
     }
 
     /// Turns trusted text that contains markup into the author's. Other trusted text, such as `db_ops`, is escaped like any
     /// value, because services garble or reject stray delimiters. Slack tolerates them.
-    fn resolve_trusted(self, message: &Marked) -> Marked {
-        let mut resolved = Marked::default();
+    fn resolve_trusted(self, message: &MarkedText) -> MarkedText {
+        let mut resolved = MarkedText::default();
         // Markup may enclose a value, as in the ID `*{{ .Name }}*`, so adjacent inserted parts are judged together.
         for run in message
             .parts()
@@ -182,7 +182,7 @@ pub(crate) fn text_to_html(text: &str) -> String {
 }
 
 /// Cuts the longest value if that suffices, so that the author's markup stays balanced. Otherwise cuts the end.
-fn shortened(message: &Marked, chars_max: usize) -> Marked {
+fn shortened(message: &MarkedText, chars_max: usize) -> MarkedText {
     let excess = message.text().chars().count().saturating_sub(chars_max);
     if excess == 0 {
         return message.clone();
@@ -192,7 +192,7 @@ fn shortened(message: &Marked, chars_max: usize) -> Marked {
     let values = parts.iter().enumerate().filter(|(_, (origin, _))| *origin != Origin::Author);
     let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
     let longest = longest.filter(|(chars, _)| *chars > excess);
-    let mut marked = Marked::default();
+    let mut marked = MarkedText::default();
     let mut remaining = chars_max - 1;
 
     for (index, (origin, text)) in parts.into_iter().enumerate() {
@@ -274,9 +274,9 @@ mod tests {
     use super::*;
 
     /// `§` stands for the value.
-    fn message(template: &str, value: &str) -> Marked {
+    fn message(template: &str, value: &str) -> MarkedText {
         let (before, after) = template.split_once('§').expect("a placeholder");
-        let mut marked = Marked::new(Origin::Author, before);
+        let mut marked = MarkedText::new(Origin::Author, before);
         marked.push(Origin::Value, value);
         marked.push(Origin::Author, after);
         marked

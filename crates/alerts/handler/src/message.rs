@@ -12,7 +12,7 @@ use pipeline::nodes::alert::Alert;
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
-use template::{Marked, Origin, Template};
+use template::{MarkedText, Origin, Template};
 
 /// The templates of an alert node, and the trusted text among their inputs.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl AlertTemplates {
     fn origins<'e>(&self, event: &'e Event) -> Origins<'e> {
         let data = TemplateData::for_message(event);
         let trusted = self.trusted.values(event).into_iter();
-        let mut given: Vec<_> = trusted.map(|text| (text, Marked::new(Origin::Trusted, text))).collect();
+        let mut given: Vec<_> = trusted.map(|text| (text, MarkedText::new(Origin::Trusted, text))).collect();
         let mut mark = |template: &Template, text: &'e str| {
             let marked = template.render_marked_with(&data, &given).ok()?.transfer(text)?;
             given.push((text, marked.to_inserted()));
@@ -54,10 +54,10 @@ impl AlertTemplates {
 /// Where the strings of an event came from.
 #[derive(Default)]
 pub(crate) struct Origins<'e> {
-    id: Option<Marked>,
-    message: Option<Marked>,
+    id: Option<MarkedText>,
+    message: Option<MarkedText>,
     /// For [`Template::render_marked_with`].
-    pub given: Vec<(&'e str, Marked)>,
+    pub given: Vec<(&'e str, MarkedText)>,
 }
 
 /// From a task ID and a node name to the node's templates.
@@ -76,17 +76,21 @@ impl MessageTemplates {
     }
 
     /// The event's message with its values marked.
-    pub(crate) fn marked(&self, event: &Event) -> Marked {
+    pub(crate) fn marked(&self, event: &Event) -> MarkedText {
         self.origins(event).message.unwrap_or_else(|| searched(event))
     }
 
     /// The message for one attempt. In the fallback it has no markup, so all of it counts as a value.
-    pub(crate) fn for_attempt(&self, event: &Event, retry: &Retry) -> Marked {
-        if retry.is_plain() { Marked::new(Origin::Value, &event.state.message) } else { self.marked(event) }
+    pub(crate) fn for_attempt(&self, event: &Event, retry: &Retry) -> MarkedText {
+        if retry.is_plain() {
+            MarkedText::new(Origin::Value, &event.state.message)
+        } else {
+            self.marked(event)
+        }
     }
 
     /// [`Self::for_attempt`] with the link to the runbook on a separate line.
-    pub(crate) fn with_runbook(&self, event: &Event, retry: &Retry) -> Marked {
+    pub(crate) fn with_runbook(&self, event: &Event, retry: &Retry) -> MarkedText {
         let mut message = self.for_attempt(event, retry);
         if let Some(url) = event.runbook() {
             message.push(Origin::Author, "\nRunbook: ");
@@ -96,10 +100,10 @@ impl MessageTemplates {
     }
 
     /// The event's ID as a value to insert.
-    pub(crate) fn id(&self, event: &Event) -> Marked {
+    pub(crate) fn id(&self, event: &Event) -> MarkedText {
         self.origins(event)
             .id
-            .map_or_else(|| Marked::new(Origin::Value, &event.state.id), |id| id.to_inserted())
+            .map_or_else(|| MarkedText::new(Origin::Value, &event.state.id), |id| id.to_inserted())
     }
 
     pub(crate) fn origins<'e>(&self, event: &'e Event) -> Origins<'e> {
@@ -125,7 +129,7 @@ pub(crate) fn is_summary(event: &Event) -> bool {
 }
 
 /// Marks each occurrence of the event's data. This serves events without a task, or whose task has changed or stopped.
-fn searched(event: &Event) -> Marked {
+fn searched(event: &Event) -> MarkedText {
     let message = event.state.message.as_str();
     let tag_sets = event.data.iter().map(|row| &row.tags).chain([&event.tags]);
     let mut values: BTreeSet<&str> = tag_sets.flat_map(|tags| tags.iter().map(|(_, value)| value)).collect();
@@ -155,7 +159,7 @@ fn searched(event: &Event) -> Marked {
         is_value[start..=start + length].fill(true);
     }
 
-    let mut marked = Marked::default();
+    let mut marked = MarkedText::default();
     let mut start = 0;
     for run in is_value.chunk_by(|previous, next| previous == next) {
         marked.push(if run[0] { Origin::Value } else { Origin::Author }, &message[start..start + run.len()]);

@@ -8,7 +8,7 @@ pub(crate) use declare::{
     append, choice, duration, id, int, map, mode, objects, push, strings, switch, text, truth, values,
 };
 
-use crate::Error;
+use crate::BuildError;
 use crate::secrets::HIDDEN;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -19,8 +19,7 @@ pub enum OptionKind {
     Text,
     /// A string or an integer.
     Id,
-    #[deprecated = "RENAME Texts Strings"]
-    Texts,
+    Strings,
     Flag,
     Int,
     /// One of these names, or its index. `|` separates synonyms.
@@ -43,7 +42,7 @@ impl OptionKind {
         match self {
             OptionKind::Text => "a string",
             OptionKind::Id => "a string or an integer",
-            OptionKind::Texts => "a list of strings",
+            OptionKind::Strings => "a list of strings",
             OptionKind::Flag => "true or false",
             OptionKind::Int => "an integer",
             OptionKind::Choice(_) => "a known name or its number",
@@ -58,20 +57,19 @@ impl OptionKind {
 
 /// The options of one handler, all of them known to its kind.
 #[derive(Debug)]
-#[deprecated = "RENAME Options CheckedOptions"]
-pub struct Options<'a> {
+pub struct CheckedOptions<'a> {
     kind: &'static str,
     values: BTreeMap<&'static str, &'a Value>,
 }
 
-impl<'a> Options<'a> {
+impl<'a> CheckedOptions<'a> {
     /// Checks names and types. Letter case, `-` and `_` in names do not matter. Null counts as absent. `config` is the name of the options in error messages.
     pub fn check(
         kind: &'static str,
         config: &'static str,
         defs: &'static [OptionDef],
         given: &'a Map<String, Value>,
-    ) -> Result<Options<'a>, Error> {
+    ) -> Result<CheckedOptions<'a>, BuildError> {
         let mut values = BTreeMap::new();
         let mut unknown = Vec::new();
         let mut problems = Vec::new();
@@ -83,7 +81,7 @@ impl<'a> Options<'a> {
             };
 
             if def.hide.is_some() && is_hidden(value) {
-                return Err(Error::Hidden(def.name));
+                return Err(BuildError::Hidden(def.name));
             }
 
             if !value.is_null() {
@@ -99,9 +97,9 @@ impl<'a> Options<'a> {
 
         problems.sort();
         if problems.is_empty() {
-            Ok(Options { kind, values })
+            Ok(CheckedOptions { kind, values })
         } else {
-            Err(Error::Decode { config, problems })
+            Err(BuildError::Decode { config, problems })
         }
     }
 
@@ -110,29 +108,29 @@ impl<'a> Options<'a> {
         option: &'static str,
         kind: OptionKind,
         read: impl Fn(&Value) -> Option<T>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<Option<T>, BuildError> {
         let Some(value) = self.values.get(option) else {
             return Ok(None);
         };
-        let wrong = Error::OptionType { kind: self.kind, option, expected: kind.expected() };
+        let wrong = BuildError::OptionType { kind: self.kind, option, expected: kind.expected() };
         read(value).map(Some).ok_or(wrong)
     }
 
     /// Empty when the option is absent.
-    pub fn text(&self, option: &'static str) -> Result<String, Error> {
+    pub fn text(&self, option: &'static str) -> Result<String, BuildError> {
         Ok(self
             .read(option, OptionKind::Text, |value| value.as_str().map(str::to_owned))?
             .unwrap_or_default())
     }
 
     /// The setting of the configuration stands in for an absent or empty option.
-    pub fn text_or(&self, option: &'static str, setting: &str) -> Result<String, Error> {
+    pub fn text_or(&self, option: &'static str, setting: &str) -> Result<String, BuildError> {
         let text = self.text(option)?;
         Ok(if text.is_empty() { setting.to_owned() } else { text })
     }
 
     /// The setting of the configuration stands in for an absent or empty option.
-    pub fn id_or(&self, option: &'static str, setting: &str) -> Result<String, Error> {
+    pub fn id_or(&self, option: &'static str, setting: &str) -> Result<String, BuildError> {
         match self.values.get(option).and_then(|value| value.as_i64()) {
             Some(number) => Ok(number.to_string()),
             None => self.text_or(option, setting),
@@ -140,32 +138,32 @@ impl<'a> Options<'a> {
     }
 
     /// Fails when the option is absent or empty.
-    pub fn needed_text(&self, option: &'static str) -> Result<String, Error> {
+    pub fn needed_text(&self, option: &'static str) -> Result<String, BuildError> {
         let text = self.text(option)?;
-        if text.is_empty() { Err(Error::Missing { kind: self.kind, option }) } else { Ok(text) }
+        if text.is_empty() { Err(BuildError::Missing { kind: self.kind, option }) } else { Ok(text) }
     }
 
     /// Empty when the option is absent.
-    pub fn strings(&self, option: &'static str) -> Result<Vec<String>, Error> {
+    pub fn strings(&self, option: &'static str) -> Result<Vec<String>, BuildError> {
         let read = |value: &Value| {
             value.as_array()?.iter().map(|item| item.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
         };
-        Ok(self.read(option, OptionKind::Texts, read)?.unwrap_or_default())
+        Ok(self.read(option, OptionKind::Strings, read)?.unwrap_or_default())
     }
 
     /// The setting of the configuration stands in for an absent or empty option.
-    pub fn strings_or(&self, option: &'static str, setting: &[String]) -> Result<Vec<String>, Error> {
+    pub fn strings_or(&self, option: &'static str, setting: &[String]) -> Result<Vec<String>, BuildError> {
         let strings = self.strings(option)?;
         Ok(if strings.is_empty() { setting.to_vec() } else { strings })
     }
 
     /// Zero when the option is absent.
-    pub fn int(&self, option: &'static str) -> Result<i64, Error> {
+    pub fn int(&self, option: &'static str) -> Result<i64, BuildError> {
         Ok(self.read(option, OptionKind::Int, alert_types::spec::integer)?.unwrap_or_default())
     }
 
     /// The number of the chosen name. 0 when the option is absent.
-    pub fn choice(&self, option: &'static str, names: &'static [&'static str]) -> Result<usize, Error> {
+    pub fn choice(&self, option: &'static str, names: &'static [&'static str]) -> Result<usize, BuildError> {
         let read = |value: &Value| match value {
             Value::String(name) => names.iter().position(|known| known.split('|').any(|known| known == name)),
             value => usize::try_from(alert_types::spec::integer(value)?)
@@ -177,11 +175,11 @@ impl<'a> Options<'a> {
     }
 
     /// False when the option is absent.
-    pub fn flag(&self, option: &'static str) -> Result<bool, Error> {
+    pub fn flag(&self, option: &'static str) -> Result<bool, BuildError> {
         Ok(self.read(option, OptionKind::Flag, Value::as_bool)?.unwrap_or_default())
     }
 
-    pub fn duration(&self, option: &'static str) -> Result<Option<Duration>, Error> {
+    pub fn duration(&self, option: &'static str) -> Result<Option<Duration>, BuildError> {
         self.read(option, OptionKind::Duration, |value| {
             let nanos = match value {
                 Value::String(text) => tick::duration::parse_influx(text).ok()?,
@@ -191,7 +189,7 @@ impl<'a> Options<'a> {
         })
     }
 
-    pub fn mode(&self, option: &'static str) -> Result<Option<u32>, Error> {
+    pub fn mode(&self, option: &'static str) -> Result<Option<u32>, BuildError> {
         self.read(option, OptionKind::Mode, |value| {
             let mode = match value {
                 Value::String(text) => u32::from_str_radix(text, 8).ok()?,
@@ -202,7 +200,7 @@ impl<'a> Options<'a> {
     }
 
     /// Empty when the option is absent.
-    pub fn map(&self, option: &'static str) -> Result<BTreeMap<String, String>, Error> {
+    pub fn map(&self, option: &'static str) -> Result<BTreeMap<String, String>, BuildError> {
         let read = |value: &Value| {
             let pairs = value.as_object()?.iter();
             pairs.map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect::<Option<_>>()
@@ -211,7 +209,7 @@ impl<'a> Options<'a> {
     }
 
     /// Empty when the option is absent.
-    pub fn values(&self, option: &'static str) -> Result<Map<String, Value>, Error> {
+    pub fn values(&self, option: &'static str) -> Result<Map<String, Value>, BuildError> {
         Ok(self.read(option, OptionKind::Values, |value| value.as_object().cloned())?.unwrap_or_default())
     }
 
@@ -220,7 +218,7 @@ impl<'a> Options<'a> {
         &self,
         option: &'static str,
         fields: [&'static str; N],
-    ) -> Result<Vec<[String; N]>, Error> {
+    ) -> Result<Vec<[String; N]>, BuildError> {
         let field = |object: &Map<String, Value>, name: &str| {
             let found = object.iter().find(|(key, _)| is_same(key, name));
             found.and_then(|(_, value)| value.as_str()).unwrap_or_default().to_owned()

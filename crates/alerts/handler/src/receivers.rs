@@ -37,8 +37,8 @@ mod wechat;
 pub use file::{parse, read, read_with};
 
 use crate::destination::Destination;
-use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
-use crate::{Error, Unusable};
+use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
+use crate::{BuildError, ServiceProblem};
 use alert_types::{Delivery, HandlerSpec};
 use group::{Group, IntegrationContext};
 use model::Level;
@@ -169,10 +169,13 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
     });
 
     let Some((Sender { kind, connect }, send_resolved)) = found else {
-        return Ok(Arc::new(Unusable { why: "the routing tree no longer has it".to_owned(), is_off: true }));
+        return Ok(Arc::new(ServiceProblem {
+            why: "the routing tree no longer has it".to_owned(),
+            is_off: true,
+        }));
     };
     if services.disabled.contains(kind) {
-        return Err(Error::Disabled(kind.to_owned()));
+        return Err(BuildError::Disabled(kind.to_owned()));
     }
 
     let handler = connect(services, IntegrationContext::new(services, send_resolved))?;
@@ -180,12 +183,12 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
 }
 
 struct IntegrationClient {
-    handler: Arc<dyn Handler>,
+    handler: Arc<dyn ReceiverClient>,
     kind: &'static str,
     send_resolved: bool,
 }
 
-impl Handler for IntegrationClient {
+impl ReceiverClient for IntegrationClient {
     fn limits(&self) -> Limits {
         // Mail servers limit the connections of a client.
         if self.kind == crate::services::email::KIND {

@@ -1,6 +1,6 @@
 //! Service tests (`kapacitor service-tests`): the service's handler sends one event, bypassing the queue.
 
-use crate::{KINDS, Kind, settings};
+use crate::{HandlerKind, KINDS, settings};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use config::Config;
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
@@ -43,15 +43,15 @@ pub struct ServiceTest {
 
 /// All tests with the options that they run with unless the user gives others, sorted by name.
 pub fn all(config: &Config) -> Vec<ServiceTest> {
-    let kinds = KINDS.iter().filter(|kind| !kind.table.is_empty());
+    let kinds = KINDS.iter().filter(|kind| !kind.section.is_empty());
     let mut tests: Vec<ServiceTest> =
-        kinds.map(|kind| ServiceTest { name: kind.table, options: shown(config, kind) }).collect();
+        kinds.map(|kind| ServiceTest { name: kind.section, options: shown(config, kind) }).collect();
     tests.sort_by_key(|test| test.name);
     tests
 }
 
 /// The options without the secrets of the configuration.
-fn shown(config: &Config, kind: &Kind) -> Map<String, Value> {
+fn shown(config: &Config, kind: &HandlerKind) -> Map<String, Value> {
     let mut options = options(config, kind);
     for (name, target, _) in kind.test {
         let hide =
@@ -63,10 +63,10 @@ fn shown(config: &Config, kind: &Kind) -> Map<String, Value> {
     options
 }
 
-fn options(config: &Config, kind: &Kind) -> Map<String, Value> {
+fn options(config: &Config, kind: &HandlerKind) -> Map<String, Value> {
     let value = |start| match start {
         Start::Json(text) => serde_json::from_str(text).expect("kinds hold valid JSON"),
-        Start::Setting(key) => match settings::value(config, kind.table, key) {
+        Start::Setting(key) => match settings::value(config, kind.section, key) {
             // As Go shows a list that is not set.
             Value::Array(list) if list.is_empty() => Value::Null,
             value => value,
@@ -83,7 +83,7 @@ pub(crate) fn delivery(
     given: &Map<String, Value>,
     now: Time,
 ) -> Option<Result<Delivery, String>> {
-    let kind = KINDS.iter().find(|kind| !kind.table.is_empty() && kind.table == name)?;
+    let kind = KINDS.iter().find(|kind| !kind.section.is_empty() && kind.section == name)?;
     let mut options = options(config, kind);
     let shown = shown(config, kind);
     for (name, value) in given {

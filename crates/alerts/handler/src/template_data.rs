@@ -1,11 +1,11 @@
 //! The templates in the options of handlers, and the event as they see it: Kapacitor's `alert.TemplateData`.
 
 use crate::view::cell_value;
-use crate::{Cause, DeliveryError, Error};
+use crate::{BuildError, DeliveryError, FailureCause};
 use model::{Event, Name};
 use serde_json::{Map, Value as Json};
 use std::sync::LazyLock;
-use template::{Element, Marked, Object, Slot, Template, TimeZone, Value};
+use template::{Element, MarkedText, Object, Slot, Template, TimeZone, Value};
 
 /// The server's zone, from `TZ` or the system.
 static ZONE: LazyLock<TimeZone> = LazyLock::new(TimeZone::system);
@@ -110,12 +110,12 @@ pub(crate) struct Text(Template);
 
 impl Text {
     /// `name` appears in errors.
-    pub fn parse(name: &str, source: &str) -> Result<Text, Error> {
-        let failed = |error| Error::Invalid(format!("failed to parse template: {error}"));
+    pub fn parse(name: &str, source: &str) -> Result<Text, BuildError> {
+        let failed = |error| BuildError::Invalid(format!("failed to parse template: {error}"));
         Template::text(source, name).map(Text).map_err(failed)
     }
 
-    pub fn parse_all(name: &str, sources: &[String]) -> Result<Vec<Text>, Error> {
+    pub fn parse_all(name: &str, sources: &[String]) -> Result<Vec<Text>, BuildError> {
         sources.iter().map(|source| Text::parse(name, source)).collect()
     }
 
@@ -123,7 +123,7 @@ impl Text {
         self.marked(data).map(|marked| marked.text().to_owned())
     }
 
-    pub fn marked(&self, data: &TemplateData<'_>) -> Result<Marked, DeliveryError> {
+    pub fn marked(&self, data: &TemplateData<'_>) -> Result<MarkedText, DeliveryError> {
         self.marked_with(data, &[])
     }
 
@@ -131,10 +131,11 @@ impl Text {
     pub fn marked_with(
         &self,
         data: &TemplateData<'_>,
-        given: &[(&str, Marked)],
-    ) -> Result<Marked, DeliveryError> {
-        let failed =
-            |error| DeliveryError::lasting("failed to evaluate template", error).caused_by(Cause::Content);
+        given: &[(&str, MarkedText)],
+    ) -> Result<MarkedText, DeliveryError> {
+        let failed = |error| {
+            DeliveryError::permanent("failed to evaluate template", error).caused_by(FailureCause::Content)
+        };
         self.0.render_marked_with(data, given).map_err(failed)
     }
 }
@@ -148,7 +149,7 @@ enum Entry {
 }
 
 impl Values {
-    pub fn parse(values: Map<String, Json>) -> Result<Values, Error> {
+    pub fn parse(values: Map<String, Json>) -> Result<Values, BuildError> {
         let entries = values.into_iter().map(|(name, value)| {
             let entry = match value {
                 Json::String(source) => Entry::Text(Text::parse(&name, &source)?),
@@ -156,7 +157,7 @@ impl Values {
             };
             Ok((name, entry))
         });
-        Ok(Values(entries.collect::<Result<_, Error>>()?))
+        Ok(Values(entries.collect::<Result<_, BuildError>>()?))
     }
 
     pub fn render(&self, data: &TemplateData<'_>) -> Result<Map<String, Json>, DeliveryError> {

@@ -3,7 +3,7 @@
 use crate::http::Clients;
 use crate::oauth::{Grant, Tokens};
 use crate::web::{FAILED, basic};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use http_client::{Connection, Proxy};
 use reqwest::{Client, Url};
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl TransportSettings {
         credentials(&headers).collect::<Vec<_>>().into_iter()
     }
 
-    pub fn open(self, clients: &Clients) -> Result<Transport, Error> {
+    pub fn open(self, clients: &Clients) -> Result<Transport, BuildError> {
         let tokens =
             self.oauth.map(|(grant, issuer)| clients.with(&issuer).map(|client| Tokens::new(grant, client)));
         let client = clients.with(&self.connection)?;

@@ -16,8 +16,7 @@ pub const REFUSAL: &str = "nothing is sent during the trial; see kapacitorctl tr
 
 /// Sent between members by number: new kinds go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[deprecated = "RENAME Kind SideEffectKind"]
-pub enum Kind {
+pub enum SideEffectKind {
     Notification,
     Post,
     Write,
@@ -27,16 +26,16 @@ pub enum Kind {
     Heartbeat,
 }
 
-impl Kind {
+impl SideEffectKind {
     pub fn name(self) -> &'static str {
         match self {
-            Kind::Notification => "notification",
-            Kind::Post => "post",
-            Kind::Write => "write",
-            Kind::Query => "query",
-            Kind::Scaling => "scaling",
-            Kind::FluxRun => "flux-run",
-            Kind::Heartbeat => "heartbeat",
+            SideEffectKind::Notification => "notification",
+            SideEffectKind::Post => "post",
+            SideEffectKind::Write => "write",
+            SideEffectKind::Query => "query",
+            SideEffectKind::Scaling => "scaling",
+            SideEffectKind::FluxRun => "flux-run",
+            SideEffectKind::Heartbeat => "heartbeat",
         }
     }
 }
@@ -52,8 +51,7 @@ pub struct Effect {
 
 /// The withheld effects of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Withheld WithheldEffects"]
-pub struct Withheld {
+pub struct WithheldEffects {
     pub count: u64,
     /// The oldest first.
     pub latest: VecDeque<Effect>,
@@ -62,7 +60,7 @@ pub struct Withheld {
 #[derive(Debug, Default)]
 pub struct Gate {
     is_closed: AtomicBool,
-    withheld: Mutex<BTreeMap<Kind, Withheld>>,
+    withheld: Mutex<BTreeMap<SideEffectKind, WithheldEffects>>,
 }
 
 impl Gate {
@@ -75,7 +73,7 @@ impl Gate {
     }
 
     /// Returns true if the effect must not take place. `describe` returns its [`Effect::source`] and [`Effect::what`].
-    pub fn withholds(&self, kind: Kind, describe: impl FnOnce() -> (String, String)) -> bool {
+    pub fn withholds(&self, kind: SideEffectKind, describe: impl FnOnce() -> (String, String)) -> bool {
         if !self.is_closed() {
             return false;
         }
@@ -95,7 +93,7 @@ impl Gate {
     }
 
     pub(crate) fn withholds_delivery(&self, delivery: &alert_types::Delivery) -> bool {
-        self.withholds(Kind::Notification, || {
+        self.withholds(SideEffectKind::Notification, || {
             let state = &delivery.event.state;
             let what = format!("{} {}: {}", state.level.name(), state.id, state.message);
             (format!("{}/{}", delivery.topic, delivery.handler.id), what)
@@ -107,7 +105,7 @@ impl Gate {
     }
 
     /// The effects that were withheld since this process started.
-    pub fn withheld(&self) -> BTreeMap<Kind, Withheld> {
+    pub fn withheld(&self) -> BTreeMap<SideEffectKind, WithheldEffects> {
         self.withheld.lock().clone()
     }
 }
@@ -120,11 +118,15 @@ mod tests {
     fn a_flood_of_one_kind_is_bounded_and_keeps_the_others() {
         let gate = Gate::default();
         let offer = |kind, number: usize| gate.withholds(kind, || ("t".to_owned(), number.to_string()));
-        assert!(!offer(Kind::Post, 0));
+        assert!(!offer(SideEffectKind::Post, 0));
         gate.set_closed(true);
-        assert!(offer(Kind::Post, 1) && (0..RECORDED_MAX + 5).all(|number| offer(Kind::Write, number)));
-        let summary =
-            |withheld: &Withheld| (withheld.count, withheld.latest.len(), withheld.latest[0].what.clone());
+        assert!(
+            offer(SideEffectKind::Post, 1)
+                && (0..RECORDED_MAX + 5).all(|number| offer(SideEffectKind::Write, number))
+        );
+        let summary = |withheld: &WithheldEffects| {
+            (withheld.count, withheld.latest.len(), withheld.latest[0].what.clone())
+        };
         let found: Vec<_> = gate.withheld().values().map(summary).collect();
         assert_eq!(found, [(1, 1, "1".to_owned()), (RECORDED_MAX as u64 + 5, RECORDED_MAX, "5".to_owned())]);
     }

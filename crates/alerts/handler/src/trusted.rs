@@ -85,7 +85,7 @@ impl TrustedText {
     fn pass_through(&mut self, task: &Task, at: usize) {
         let node = &task.graph.nodes[at];
         let definition: &dyn Any = &*node.definition;
-        if let Some(sideload) = definition.downcast_ref::<sideload::Definer>() {
+        if let Some(sideload) = definition.downcast_ref::<sideload::SideloadDefinition>() {
             if sideload.always_overwrites() {
                 self.fields.extend(sideload.fields.keys().cloned());
                 self.tags

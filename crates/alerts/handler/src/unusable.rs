@@ -3,15 +3,14 @@
 
 use crate::handlers::{BuildResult, Handlers, find};
 use crate::web::unusable;
-use crate::{Error, KINDS, service_test};
+use crate::{BuildError, KINDS, service_test};
 use alert_types::HandlerSpec;
 use serde_json::json;
 use std::collections::BTreeSet;
 
 /// Why a service cannot send anything.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[deprecated = "RENAME Unusable ServiceProblem"]
-pub struct Unusable {
+pub struct ServiceProblem {
     pub why: String,
     /// The service is disabled. Alerts stay queued for a broken service, but are dropped for a disabled one.
     pub is_off: bool,
@@ -26,33 +25,33 @@ impl Handlers {
         let is_routed = *spec.kind == *alert_types::RECEIVER;
         let built = if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) };
         match built {
-            Err(error @ Error::Disabled(_)) => Err(error),
+            Err(error @ BuildError::Disabled(_)) => Err(error),
             Err(error) => unusable(error.to_string()),
             built => built,
         }
     }
 
     /// The service that a handler needs and cannot use.
-    pub fn unusable(&self, spec: &HandlerSpec) -> Option<(Service, Unusable)> {
+    pub fn unusable(&self, spec: &HandlerSpec) -> Option<(Service, ServiceProblem)> {
         let unusable = match self.accepted(spec) {
             Ok(handler) => handler.unusable()?.clone(),
-            Err(disabled) => Unusable { why: disabled.to_string(), is_off: true },
+            Err(disabled) => ServiceProblem { why: disabled.to_string(), is_off: true },
         };
         let kind = find(&spec.kind).ok()?;
-        Some((if kind.table.is_empty() { kind.name } else { kind.table }, unusable))
+        Some((if kind.section.is_empty() { kind.name } else { kind.section }, unusable))
     }
 
     /// Services that are enabled but cannot be used, whether a handler needs them or not.
-    pub fn broken_services(&self) -> BTreeSet<(Service, Unusable)> {
+    pub fn broken_services(&self) -> BTreeSet<(Service, ServiceProblem)> {
         let sections = self.config().shown();
         let mut broken = BTreeSet::new();
-        for kind in KINDS.iter().filter(|kind| !kind.table.is_empty()) {
-            for element in sections.get(kind.table).into_iter().flatten() {
+        for kind in KINDS.iter().filter(|kind| !kind.section.is_empty()) {
+            for element in sections.get(kind.section).into_iter().flatten() {
                 // Where there are several, the first option of the test names one.
                 let option = kind.test.first().filter(|_| !element.name.is_empty());
                 let options = option.map(|(option, ..)| ((*option).to_owned(), json!(element.name)));
                 let test =
-                    service_test::delivery(self.config(), kind.table, &options.into_iter().collect(), 0);
+                    service_test::delivery(self.config(), kind.section, &options.into_iter().collect(), 0);
                 let found = test.and_then(Result::ok).and_then(|test| self.unusable(&test.handler));
                 broken.extend(found.filter(|(_, unusable)| !unusable.is_off));
             }

@@ -2,7 +2,7 @@
 
 use crate::template_data::TemplateData;
 use model::{Event, Level, Row};
-use template::{Encoded, LEVEL, List, Object, Slot, TimeZone, Value};
+use template::{JsonOutcome, LEVEL, List, Object, Slot, TimeZone, Value};
 
 pub(crate) struct EventView<'a> {
     event: &'a Event,
@@ -59,16 +59,16 @@ impl Object for EventView<'_> {
         ]
     }
 
-    fn json(&self, out: &mut String) -> Encoded {
+    fn json(&self, out: &mut String) -> JsonOutcome {
         put_json(out, alert_types::event_json(self.event, self.previous_level))
     }
 }
 
 /// Our JSON writers make bytes, templates take text.
-fn put_json(out: &mut String, bytes: Vec<u8>) -> Encoded {
+fn put_json(out: &mut String, bytes: Vec<u8>) -> JsonOutcome {
     // They write nothing but text, so nothing is lost here.
     out.push_str(&String::from_utf8_lossy(&bytes));
-    Encoded::Written
+    JsonOutcome::Written
 }
 
 struct ResultView<'a> {
@@ -93,7 +93,7 @@ impl Object for ResultView<'_> {
         &[Slot::Field("Series"), Slot::Field("Err")]
     }
 
-    fn json(&self, out: &mut String) -> Encoded {
+    fn json(&self, out: &mut String) -> JsonOutcome {
         let mut bytes = Vec::new();
         alert_types::payload::result_json(self.rows, &mut bytes);
         put_json(out, bytes)
@@ -149,7 +149,7 @@ impl Object for RowView<'_> {
         &[Slot::Field("Name"), Slot::Field("Tags"), Slot::Field("Columns"), Slot::Field("Values")]
     }
 
-    fn json(&self, out: &mut String) -> Encoded {
+    fn json(&self, out: &mut String) -> JsonOutcome {
         let mut bytes = Vec::new();
         alert_types::row_json(self.row, &mut bytes);
         put_json(out, bytes)

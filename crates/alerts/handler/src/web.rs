@@ -2,11 +2,11 @@
 
 use crate::charts::{Charts, log_refusal};
 use crate::destination::Destination;
-use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
+use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
 use crate::http::{RESPONSE_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
 use crate::transport::{Transport, TransportSettings, credentials};
-use crate::{DeliveryError, Error, Unusable, multipart, service_test};
+use crate::{BuildError, DeliveryError, ServiceProblem, multipart, service_test};
 use alert_types::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
@@ -149,8 +149,7 @@ type MakeRequest = Box<dyn Fn(&Delivery, &Retry) -> Result<Option<Request>, Deli
 
 pub(crate) struct Web {
     /// The service's section in the configuration.
-    #[deprecated = "RENAME table section"]
-    pub table: &'static str,
+    pub section: &'static str,
     pub enabled: bool,
     pub tls: Tls,
     /// Strings that are redacted from errors.
@@ -183,7 +182,7 @@ impl Web {
 
     pub fn build_with(self, services: &Services, rules: Rules) -> BuildResult {
         if !self.enabled {
-            return disabled(self.table);
+            return disabled(self.section);
         }
 
         // A request that is not sent shows whether the URL can be used.
@@ -208,12 +207,12 @@ impl Web {
     ) -> BuildResult {
         self.secrets.extend(transport.secrets());
         let transport = transport.open(&services.clients)?;
-        let mut key = vec![self.table, url];
+        let mut key = vec![self.section, url];
         if !rules.serial {
             key.extend(self.secrets.iter().map(String::as_str));
         }
         let destination = services.destinations.get(&key, rules.serial);
-        let charts = services.charts.for_kind(self.table, &services.config);
+        let charts = services.charts.for_kind(self.section, &services.config);
         Ok(Arc::new(WebClient { web: self, transport, destination, revise: rules.revise, charts }))
     }
 }
@@ -226,12 +225,12 @@ pub(crate) fn by_status(_: &Value) -> Option<DeliveryError> {
 /// A handler whose service is disabled. As in Kapacitor its task runs, because other handlers may work.
 pub(crate) fn disabled(section: &str) -> BuildResult {
     let why = format!("service is not enabled; set enabled = true in [{section}] of the configuration");
-    Ok(Arc::new(Unusable { why, is_off: true }))
+    Ok(Arc::new(ServiceProblem { why, is_off: true }))
 }
 
 /// A handler whose attempts fail until the configuration is fixed.
 pub(crate) fn unusable(why: String) -> BuildResult {
-    Ok(Arc::new(Unusable { why, is_off: false }))
+    Ok(Arc::new(ServiceProblem { why, is_off: false }))
 }
 
 /// Rejects a handler that names an unknown workspace. While the whole service is disabled, its tasks run as with
@@ -242,23 +241,25 @@ pub(crate) fn no_workspace(section: &str, name: &str, enabled: bool) -> BuildRes
     }
     let why =
         format!("workspace id not found: the configuration has no [[{section}]] with workspace = {name:?}");
-    Err(Error::Invalid(why))
+    Err(BuildError::Invalid(why))
 }
 
 pub(crate) const LIMITS: Limits =
     Limits { timeout: Duration::from_secs(30), concurrency_max: 4, attempts_max: None };
 
-impl Handler for Unusable {
+impl ReceiverClient for ServiceProblem {
     fn limits(&self) -> Limits {
         LIMITS
     }
 
     fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         let retryable = !self.is_off;
-        Box::pin(async move { Err(DeliveryError { retryable, ..DeliveryError::lasting(FAILED, &self.why) }) })
+        Box::pin(
+            async move { Err(DeliveryError { retryable, ..DeliveryError::permanent(FAILED, &self.why) }) },
+        )
     }
 
-    fn unusable(&self) -> Option<&Unusable> {
+    fn unusable(&self) -> Option<&ServiceProblem> {
         Some(self)
     }
 }
@@ -271,7 +272,7 @@ struct WebClient {
     charts: Option<Charts>,
 }
 
-impl Handler for WebClient {
+impl ReceiverClient for WebClient {
     fn limits(&self) -> Limits {
         Limits { timeout: self.transport.timeout.unwrap_or(LIMITS.timeout), ..LIMITS }
     }
@@ -283,7 +284,7 @@ impl Handler for WebClient {
             if let Some(upload) = self.with_chart(&request, delivery, retry).await {
                 match self.send(upload, RESPONSE_BYTES_MAX).await.map_err(hide) {
                     // Only after a definite refusal is it certain that nobody has the notification.
-                    Err(error) if !error.retryable => log_refusal(self.web.table, &error),
+                    Err(error) if !error.retryable => log_refusal(self.web.section, &error),
                     result => return result.map(drop),
                 }
             }
@@ -296,7 +297,7 @@ impl Handler for WebClient {
 
                 let response = match self.send(request, bytes_max).await.map_err(hide) {
                     Err(error) if is_optional && !error.retryable => {
-                        tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
+                        tracing::warn!(service = self.web.section, err = %error, "a notification was sent, but an update was rejected");
                         Value::Null
                     }
                     response => response?,
@@ -334,7 +335,7 @@ impl WebClient {
 
     async fn send(&self, request: Request, bytes_max: usize) -> Result<Value, DeliveryError> {
         let url = Url::parse(&request.url)
-            .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
+            .map_err(|error| DeliveryError::permanent(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
         let headers = self.transport.headers(request.headers).await?;
         let secrets = request_secrets(&url, &headers);
@@ -447,7 +448,7 @@ pub(crate) fn short_id(id: &str, chars_max: usize) -> String {
 /// Adds segments to the path of a URL. Empty ones are left out.
 pub(crate) fn below(url: &str, segments: &[&str]) -> Result<String, DeliveryError> {
     let wrong = |why: &dyn std::fmt::Display| {
-        DeliveryError::lasting(FAILED, format!("the URL of the service in the configuration: {why}"))
+        DeliveryError::permanent(FAILED, format!("the URL of the service in the configuration: {why}"))
     };
     let mut url = Url::parse(url).map_err(|error| wrong(&error))?;
     let mut path = url.path_segments_mut().map_err(|()| wrong(&"it must begin with http"))?;

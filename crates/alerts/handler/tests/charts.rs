@@ -3,7 +3,7 @@
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec};
 use crate::links::{EXTERNAL_URL, PAGE, routed};
 use crate::services::{config, services};
-use alert_types::{AlertKey, Delivery};
+use alert_types::{Delivery, EventKey};
 use config::Config;
 use handler::Rendering;
 use model::Level;
@@ -17,7 +17,7 @@ use test_support::http::Response;
 pub const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\xff\r\n--";
 
 /// The alerts whose charts were requested.
-type ChartRequests = Arc<Mutex<Vec<AlertKey>>>;
+type ChartRequests = Arc<Mutex<Vec<EventKey>>>;
 
 pub fn enable(config: &mut Config, kind: &str) {
     config.farad.external_url = EXTERNAL_URL.into();

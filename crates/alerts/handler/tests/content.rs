@@ -3,7 +3,7 @@
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
 use alert_types::{Delivery, DropReason};
-use handler::{AlertTemplates, Report};
+use handler::{AlertTemplates, DeliveryReport};
 use model::{Event, Level, TagSet, Value as Field};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -222,7 +222,7 @@ async fn pushover_is_not_retried_with_an_invalid_key() {
         Receiver::with(|_| Response::new(400, &[], r#"{"user":"invalid","errors":["no"],"status":0}"#));
     let mut rig = rig(&receiver);
     rig.deliverer.submit(alert("pushover", json!({}), |_| {}));
-    assert!(matches!(rig.report().await, Report::Dropped { reason: DropReason::Refused, .. }));
+    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
     assert_eq!(receiver.requests(1).await.len(), 1);
 }
 

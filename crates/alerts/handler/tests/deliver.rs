@@ -3,7 +3,7 @@
 use crate::common;
 use crate::common::{LIMIT, Receiver, Rig, delivery, fast, post, spec};
 use alert_types::{DeliveryId, DropReason};
-use handler::{LaneStats, Report, Services, Settings};
+use handler::{DeliveryReport, LaneStats, Services, Settings};
 use model::{Level, Name};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -171,7 +171,11 @@ async fn a_full_lane_drops_the_oldest_and_reports_it() {
             let report = rig.report().await;
             assert_eq!(
                 report,
-                Report::Dropped { id: DeliveryId(id), reason: DropReason::Overflow, error: String::new() }
+                DeliveryReport::Dropped {
+                    id: DeliveryId(id),
+                    reason: DropReason::Overflow,
+                    error: String::new()
+                }
             );
         }
 
@@ -188,7 +192,7 @@ async fn old_deliveries_are_dropped() {
     let mut old = delivery(1, "e", Level::Info, &post("p", &receiver.url()));
     old.created -= 3601 * 1_000_000_000;
     rig.deliverer.submit(old);
-    assert!(matches!(rig.report().await, Report::Dropped { reason: DropReason::Age, .. }));
+    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Age, .. }));
 }
 
 #[tokio::test]
@@ -207,7 +211,9 @@ async fn attempts_and_waits_survive_a_restart() {
     due.next_at = common::now() - 1;
     rig.deliverer.submit(due);
 
-    let Report::Failed { id, attempts, .. } = rig.report().await else { panic!("the first response is 500") };
+    let DeliveryReport::Failed { id, attempts, .. } = rig.report().await else {
+        panic!("the first response is 500")
+    };
     assert_eq!((id, attempts), (DeliveryId(3), 5));
     assert_eq!(rig.delivered(1).await, [3]);
     assert_eq!(lane(&rig, "p").queued, 2, "the OK waits for its CRITICAL, which waits for its time");
@@ -384,7 +390,7 @@ async fn refused_notifications_are_retried_less_often_the_more_there_are() {
     }
 
     for _ in 0..100 {
-        let Report::Failed { next_at, .. } = rig.report().await else { panic!("it is retried") };
+        let DeliveryReport::Failed { next_at, .. } = rig.report().await else { panic!("it is retried") };
         assert!(next_at - begun >= 40 * 1_000_000_000, "{}", next_at - begun);
     }
 }

@@ -6,7 +6,7 @@ use crate::links::PAGE;
 use alert_types::DropReason;
 use config::Config;
 use config::tables::Smtp;
-use handler::{Report, Services};
+use handler::{DeliveryReport, Services};
 use model::Level;
 use serde_json::json;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ async fn mails_go_to_the_handlers_recipients() {
     assert_eq!(server.json().await["receivers"], json!(["ops@example.com"]));
     let options = json!({ "to": ["gone@example.com"] });
     rig.submit(3, "e", Level::Critical, &spec("gone", "smtp", options));
-    let Report::Dropped { reason: DropReason::Refused, error, .. } = rig.report().await else {
+    let DeliveryReport::Dropped { reason: DropReason::Refused, error, .. } = rig.report().await else {
         panic!("nobody has this address")
     };
     assert!(error.contains("no such user"), "{error}");
@@ -231,7 +231,7 @@ async fn other_logins_and_implicit_tls() {
         let mut rig = Rig::with(fast(), services(Smtp { port, hello: "relay".into(), ..smtp }));
         rig.submit(1, "e", Level::Critical, &spec("mail", "smtp", json!({})));
         assert!(
-            matches!(rig.report().await, Report::Delivered { .. }),
+            matches!(rig.report().await, DeliveryReport::Delivered { .. }),
             "{mode}: {:?}",
             rig.deliverer.stats()
         );

@@ -4,7 +4,7 @@ use crate::common::peer::{Certificate, Peer, has_module};
 use crate::common::{Receiver, Rig, fast, idempotency_key, payload, spec};
 use config::Config;
 use config::tables::Kafka;
-use handler::{Report, Services};
+use handler::{DeliveryReport, Services};
 use model::Level;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -148,7 +148,9 @@ async fn undeliverable_messages() {
         let mut rig = Rig::with(fast(), services(table));
         let options = json!({ "topic": "alerts", "cluster": cluster });
         rig.submit(1, "e", Level::Critical, &spec("k", "kafka", options));
-        let (Report::Dropped { error, .. } | Report::Failed { error, .. }) = rig.report().await else {
+        let (DeliveryReport::Dropped { error, .. } | DeliveryReport::Failed { error, .. }) =
+            rig.report().await
+        else {
             panic!("{expected}")
         };
         assert!(error.contains(expected), "{error}");

@@ -2,7 +2,7 @@
 
 use crate::common::{LIMIT, Receiver, Rig, delivery, fast, idempotency_key, now, payload, post, spec};
 use alert_types::DropReason;
-use handler::{Endpoint, Report, Services};
+use handler::{DeliveryReport, Endpoint, Services};
 use model::Level;
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
@@ -72,7 +72,9 @@ async fn log_spares_the_data_of_the_server() {
     let link = dir.path().join("link");
     std::os::unix::fs::symlink(&own, &link).expect("a link");
     rig.submit(1, "e", Level::Critical, &to(&link.join("x")));
-    let Report::Dropped { error, .. } = rig.report().await else { panic!("it must not be tried again") };
+    let DeliveryReport::Dropped { error, .. } = rig.report().await else {
+        panic!("it must not be tried again")
+    };
     assert!(error.contains(&refused), "{error}");
     assert!(!own.join("x").exists());
 
@@ -119,12 +121,16 @@ async fn exec_that_fails_is_run_a_few_times() {
     let spec = spec("x", "exec", json!({ "prog": "/bin/sh", "args": args }));
     let begun = now();
     rig.submit(1, "e", Level::Warning, &spec);
-    let Report::Failed { attempts: 1, next_at, .. } = rig.report().await else { panic!("it is tried again") };
+    let DeliveryReport::Failed { attempts: 1, next_at, .. } = rig.report().await else {
+        panic!("it is tried again")
+    };
     assert!(next_at >= begun + 5_000_000_000, "a service behind it may be back by then");
 
     let last = alert_types::Delivery { attempts: 4, ..delivery(2, "f", Level::Warning, &spec) };
     assert!(rig.deliverer.submit(last));
-    let Report::Dropped { reason, error, .. } = rig.outcome().await else { panic!("it cannot succeed") };
+    let DeliveryReport::Dropped { reason, error, .. } = rig.outcome().await else {
+        panic!("it cannot succeed")
+    };
     assert_eq!(reason, DropReason::Attempts);
     assert_eq!(error, "exec command failed: exit status 3 (output: out\nerr)");
     assert_eq!(std::fs::read_to_string(&path).expect("written"), "run\nrun\n");
@@ -239,14 +245,14 @@ async fn post_tries_again_where_it_helps() {
 
         let code = &status[..3];
         match (rig.report().await, again) {
-            (Report::Failed { attempts: 1, error, .. }, true) => {
+            (DeliveryReport::Failed { attempts: 1, error, .. }, true) => {
                 assert_eq!(error, format!("POST returned non 2xx status code: reply body (code: {code})"));
                 assert_eq!(rig.delivered(1).await, [1]);
                 let requests = receiver.requests(2).await;
                 assert_eq!(requests[0].text(), requests[1].text());
                 assert_eq!(requests[0].header("idempotency-key"), requests[1].header("idempotency-key"));
             }
-            (Report::Dropped { reason: DropReason::Refused, error, .. }, false) => {
+            (DeliveryReport::Dropped { reason: DropReason::Refused, error, .. }, false) => {
                 assert!(error.contains("use .captureResponse()") && error.contains(code), "{error}");
             }
             (other, _) => panic!("{status}: {other:?}"),
@@ -259,7 +265,7 @@ async fn post_honors_retry_after() {
     let receiver = Receiver::start(&["429 Slow\r\nretry-after: 1000\r\ncontent-length: 0\r\n\r\n"]);
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &post("p", &receiver.url()));
-    let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
+    let DeliveryReport::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
     assert!(next_at > now() + 900 * 1_000_000_000);
 }
 
@@ -282,9 +288,9 @@ async fn post_times_out() {
 async fn post_to_no_url() {
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &post("p", "no url {{ .ID }}"));
-    assert!(matches!(rig.report().await, Report::Dropped { reason: DropReason::Refused, .. }));
+    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
     rig.submit(2, "e", Level::Info, &post("q", "http://127.0.0.1/{{ .Nope }}"));
-    assert!(matches!(rig.report().await, Report::Dropped { reason: DropReason::Refused, .. }));
+    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
 }
 
 #[tokio::test]
@@ -435,6 +441,8 @@ async fn deliveries_to_a_disabled_kind_are_dropped() {
     let services = Services { disabled: Services::parse_disabled("tcp").unwrap(), ..Services::default() };
     let mut rig = Rig::with(fast(), services);
     rig.deliverer.submit(delivery(1, "e", Level::Info, &spec("t", "tcp", json!({ "address": "x:1" }))));
-    let Report::Dropped { reason, error, .. } = rig.report().await else { panic!("it cannot arrive") };
+    let DeliveryReport::Dropped { reason, error, .. } = rig.report().await else {
+        panic!("it cannot arrive")
+    };
     assert_eq!((reason, error.as_str()), (DropReason::Disabled, "handler 'tcp' is disabled"));
 }

@@ -4,7 +4,7 @@ use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
 use alert_types::Delivery;
 use model::{Event, Identity, Level, TagSet, Value as Field};
-use routing::{Alert, Notification};
+use routing::{Notification, RoutedAlert};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -188,7 +188,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         let annotations = TagSet::new((host == "remote").then_some(("generatorURL", "http://prometheus")));
         (
             ("t".into(), host.into()),
-            Alert { labels, annotations, level: Level::Critical, starts: 0, ends: None },
+            RoutedAlert { labels, annotations, level: Level::Critical, starts: 0, ends: None },
         )
     });
 

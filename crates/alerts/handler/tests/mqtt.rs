@@ -4,7 +4,7 @@ use crate::common::peer::{Certificate, Peer};
 use crate::common::{Rig, delivery, fast, spec};
 use config::Config;
 use config::tables::Mqtt;
-use handler::{Report, Services};
+use handler::{DeliveryReport, Services};
 use model::{Level, TagSet};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -183,7 +183,9 @@ async fn undeliverable_messages() {
     ] {
         let mut rig = Rig::with(fast(), services(table.clone()));
         rig.submit(1, "e", Level::Ok, &spec("h", "mqtt", options));
-        let (Report::Dropped { error, .. } | Report::Failed { error, .. }) = rig.report().await else {
+        let (DeliveryReport::Dropped { error, .. } | DeliveryReport::Failed { error, .. }) =
+            rig.report().await
+        else {
             panic!("{expected}")
         };
         assert!(error.contains(expected), "{error}");

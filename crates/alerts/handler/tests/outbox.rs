@@ -4,7 +4,7 @@ use crate::common;
 use crate::common::{Receiver, Rig, delivery, fast, post};
 use alert_types::HandlerSpec;
 use catalog::{Catalog, Command, OutboxLimits, Outcome};
-use handler::Report;
+use handler::DeliveryReport;
 use model::{Event, Level};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,13 +42,13 @@ impl Member {
         made
     }
 
-    fn note(&mut self, report: Report) {
+    fn note(&mut self, report: DeliveryReport) {
         self.apply(&match report {
-            Report::Delivered { id } => Command::Delivered { ids: vec![id] },
-            Report::Failed { id, attempts, next_at, error, .. } => {
+            DeliveryReport::Delivered { id } => Command::Delivered { ids: vec![id] },
+            DeliveryReport::Failed { id, attempts, next_at, error, .. } => {
                 Command::DeliveryFailed { id, attempts, next_at, error }
             }
-            Report::Dropped { id, reason, .. } => Command::DropDelivery { id, reason },
+            DeliveryReport::Dropped { id, reason, .. } => Command::DropDelivery { id, reason },
         });
     }
 }
@@ -73,10 +73,10 @@ async fn undelivered_notifications_survive_a_restart() {
     let mut rig = Rig::new(handler::Settings { backoff_min: Duration::from_secs(1), ..fast() });
     assert_eq!(member.publish(&rig, &events), 3);
     let arrived = rig.report().await;
-    assert!(matches!(arrived, Report::Delivered { .. }));
+    assert!(matches!(arrived, DeliveryReport::Delivered { .. }));
     member.note(arrived);
     let failed = rig.report().await;
-    assert!(matches!(failed, Report::Failed { attempts: 1, .. }));
+    assert!(matches!(failed, DeliveryReport::Failed { attempts: 1, .. }));
     member.note(failed);
     rig.deliverer.drain(Duration::ZERO).await;
 

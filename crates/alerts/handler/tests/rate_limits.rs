@@ -2,7 +2,7 @@
 
 use crate::common::{LIMIT, Receiver, Rig, fast, now, post, spec};
 use crate::services::{config, services};
-use handler::Report;
+use handler::DeliveryReport;
 use model::Level;
 use serde_json::json;
 use std::sync::Mutex;
@@ -16,7 +16,7 @@ async fn retry_after_pauses_every_lane_of_the_destination() {
         let other = Receiver::start(&[]);
         let mut rig = Rig::new(fast());
         rig.submit(0, "e", Level::Critical, &post("first", &limited.url()));
-        let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
+        let DeliveryReport::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
         assert!(next_at > now() + 600 * 1_000_000_000, "{wait}");
         for number in 1..=20 {
             rig.submit(
@@ -78,7 +78,9 @@ async fn services_with_their_own_rules() {
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         let before = now();
         rig.submit(1, "e", Level::Critical, &spec("h", kind, json!({})));
-        let Report::Failed { next_at, .. } = rig.report().await else { panic!("{kind} must retry {status}") };
+        let DeliveryReport::Failed { next_at, .. } = rig.report().await else {
+            panic!("{kind} must retry {status}")
+        };
         assert!(next_at >= before + seconds * 1_000_000_000, "{kind} {status}");
     }
 }

@@ -5,7 +5,7 @@ use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec, telegram};
 use alert_types::DropReason;
 use config::Config;
 use config::tables as t;
-use handler::{Report, Services};
+use handler::{DeliveryReport, Services};
 use model::Level;
 use serde_json::{Map, Value, json};
 use std::net::SocketAddr;
@@ -459,7 +459,7 @@ async fn errors_hide_secrets() {
         let spec = spec("h", kind, options);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         rig.submit(1, "e", Level::Critical, &spec);
-        let Report::Dropped { reason: DropReason::Refused, error, .. } = rig.report().await else {
+        let DeliveryReport::Dropped { reason: DropReason::Refused, error, .. } = rig.report().await else {
             panic!("{kind}: 400 is final")
         };
         assert_eq!(error, "failed to send event: the key (hidden) is wrong (code: 400)", "{kind}");
@@ -487,8 +487,8 @@ async fn services_that_refuse_with_a_good_status() {
         rig.submit(1, "e", Level::Critical, &spec("h", kind, options));
 
         match (rig.report().await, again) {
-            (Report::Failed { .. }, true) => assert_eq!(rig.delivered(1).await, [1]),
-            (Report::Dropped { reason: DropReason::Refused, .. }, false) => {}
+            (DeliveryReport::Failed { .. }, true) => assert_eq!(rig.delivered(1).await, [1]),
+            (DeliveryReport::Dropped { reason: DropReason::Refused, .. }, false) => {}
             (other, _) => panic!("{kind} {body}: {other:?}"),
         }
     }
@@ -502,25 +502,26 @@ async fn a_retry_delay_in_the_body_is_honored() {
     let receiver = Receiver::start(&[&response]);
     let mut rig = Rig::with(fast(), services(config(receiver.address)));
     rig.submit(1, "e", Level::Critical, &spec("h", "telegram", json!({})));
-    let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
+    let DeliveryReport::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
     assert!(next_at > now() + 900 * 1_000_000_000);
 }
 
 #[tokio::test]
 async fn disabled_services() {
     let mut rig = Rig::with(fast(), Services::default());
-    let known = handler::KINDS.iter().filter(|kind| !kind.table.is_empty() && kind.name != "post");
+    let known = handler::KINDS.iter().filter(|kind| !kind.section.is_empty() && kind.name != "post");
     for (number, kind) in (1..).zip(known) {
         let spec = spec(kind.name, kind.name, json!({}));
         assert_eq!(rig.deliverer.check(&spec), Ok(()), "{}: its task must run", kind.name);
 
         rig.submit(number, "e", Level::Critical, &spec);
-        let Report::Dropped { reason: DropReason::RefusedFinally, error, .. } = rig.report().await else {
+        let DeliveryReport::Dropped { reason: DropReason::RefusedFinally, error, .. } = rig.report().await
+        else {
             panic!("{} cannot arrive", kind.name)
         };
         let expected = format!(
             "failed to send event: service is not enabled; set enabled = true in [{}] of the configuration",
-            kind.table
+            kind.section
         );
         assert_eq!(error, expected);
     }
@@ -624,7 +625,7 @@ async fn sensu_gets_a_result_once_if_it_closes_without_a_response() {
     BufReader::new(stream).read_line(&mut String::new()).await.expect("a line");
     tokio::select! {
         _ = listener.accept() => panic!("the result was sent again"),
-        report = rig.report() => assert!(matches!(report, Report::Dropped { reason: DropReason::Refused, .. })),
+        report = rig.report() => assert!(matches!(report, DeliveryReport::Dropped { reason: DropReason::Refused, .. })),
     }
 }
 

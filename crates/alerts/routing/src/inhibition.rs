@@ -14,7 +14,7 @@ impl Rule {
     pub fn read(section: &Section<'_>) -> Rule {
         // The name is only for people.
         section.text("name");
-        let mut equal = section.texts("equal").unwrap_or_default();
+        let mut equal = section.strings("equal").unwrap_or_default();
         equal.sort();
         Rule { source: Matchers::read(section, "source_"), target: Matchers::read(section, "target_"), equal }
     }

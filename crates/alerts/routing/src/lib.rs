@@ -10,7 +10,7 @@ mod severities;
 pub mod templates;
 mod tree;
 
-pub use alert_types::notification::{Alert, Notification};
+pub use alert_types::notification::{Notification, RoutedAlert};
 pub use inhibition::Rule;
 pub use matchers::parse_label;
 pub use routes::{Integration, Routes};

@@ -64,7 +64,7 @@ impl Matchers {
         let parse = |text: &str| split(text).into_iter().map(Matcher::parse).collect::<Result<Vec<_>, _>>();
         let key = format!("{prefix}matchers");
         let mut all = section.list(&key, parse).unwrap_or_default().concat();
-        for (at, text) in section.texts(&key).unwrap_or_default().iter().enumerate() {
+        for (at, text) in section.strings(&key).unwrap_or_default().iter().enumerate() {
             for why in split(text).into_iter().filter_map(typing_error) {
                 section.warn(&[&key, &at.to_string()], why);
             }
@@ -93,8 +93,7 @@ impl Matchers {
     }
 
     /// Such as `team="db"` and `zone=~"eu.*"`.
-    #[deprecated = "RENAME texts to_strings"]
-    pub fn texts(&self) -> Vec<String> {
+    pub fn to_strings(&self) -> Vec<String> {
         let strings = self.0.iter().map(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
             format!("{}{}{}", matcher.name, operator(is_pattern, negated), quoted(value))
@@ -104,7 +103,7 @@ impl Matchers {
 
     /// Such as `{team="db",zone=~"eu.*"}`.
     pub fn key(&self) -> String {
-        format!("{{{}}}", self.texts().join(","))
+        format!("{{{}}}", self.to_strings().join(","))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::inhibition::Rule;
 use crate::intervals::Interval;
-use crate::tree::{Known, Route};
+use crate::tree::{DefinedNames, Route};
 use crate::{Findings, Problems, Section, Severities, templates};
 use alert_types::notification::Urgency;
 use model::{Name, TagSet, Time};
@@ -65,7 +65,7 @@ impl Routes {
         let lists = ["time_intervals", "mute_time_intervals"].into_iter().flat_map(|key| file.sections(key));
         let intervals =
             named(lists, |entry| entry.sections("time_intervals").iter().map(Interval::read).collect());
-        let known = Known {
+        let known = DefinedNames {
             has_receiver: &|name| receivers.contains_key(name),
             has_interval: &|name| intervals.contains_key(name),
         };

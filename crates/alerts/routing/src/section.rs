@@ -178,8 +178,7 @@ impl<'a> Section<'a> {
         Some(parsed.collect())
     }
 
-    #[deprecated = "RENAME texts strings"]
-    pub fn texts(&self, key: &str) -> Option<Vec<String>> {
+    pub fn strings(&self, key: &str) -> Option<Vec<String>> {
         self.list(key, |text| Ok(text.to_owned()))
     }
 

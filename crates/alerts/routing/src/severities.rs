@@ -12,7 +12,8 @@ const NAMES: [(&str, Level); 3] =
 
 impl Severities {
     pub(crate) fn read(section: &Section<'_>) -> Severities {
-        let of_level = |(key, level)| section.texts(key).into_iter().flatten().map(move |name| (name, level));
+        let of_level =
+            |(key, level)| section.strings(key).into_iter().flatten().map(move |name| (name, level));
         Severities(NAMES.into_iter().flat_map(of_level).collect())
     }
 

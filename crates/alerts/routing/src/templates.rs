@@ -2,12 +2,12 @@
 
 mod functions;
 
-use crate::{Alert, Notification};
+use crate::{Notification, RoutedAlert};
 use alert_types::notification::Urgency;
 use functions::Arenas;
 use model::{TagSet, Time};
 use std::sync::Arc;
-use template::{Element, Encoded, Extension, Library, List, Map, Object, Slot, Value};
+use template::{Element, Extension, JsonOutcome, Library, List, Map, Object, Slot, Value};
 
 /// The built-in definitions.
 pub fn library() -> Library {
@@ -39,7 +39,7 @@ pub struct Data {
 
 impl Data {
     pub fn new(notification: &Notification, external_url: &str) -> Data {
-        let view = |(_, alert): &(_, Alert)| {
+        let view = |(_, alert): &(_, RoutedAlert)| {
             let labels = Labels::new(&alert.labels);
             let annotations = Labels::of(alert.own_annotations());
             Arc::new(AlertView { alert: alert.clone(), labels, annotations })
@@ -141,7 +141,7 @@ impl List for Alerts {
 }
 
 struct AlertView {
-    alert: Alert,
+    alert: RoutedAlert,
     labels: Labels,
     annotations: Labels,
 }
@@ -178,9 +178,9 @@ impl Object for AlertView {
         ]
     }
 
-    fn json(&self, out: &mut String) -> Encoded {
+    fn json(&self, out: &mut String) -> JsonOutcome {
         out.push_str(&self.alert.json().to_string());
-        Encoded::Written
+        JsonOutcome::Written
     }
 }
 

@@ -47,14 +47,13 @@ pub struct Route {
 }
 
 /// Checks the names that routes refer to.
-#[deprecated = "RENAME Known DefinedNames"]
-pub(crate) struct Known<'a> {
+pub(crate) struct DefinedNames<'a> {
     pub has_receiver: &'a dyn Fn(&str) -> bool,
     pub has_interval: &'a dyn Fn(&str) -> bool,
 }
 
 impl Route {
-    pub(crate) fn read_root(section: &Section<'_>, known: &Known<'_>) -> Route {
+    pub(crate) fn read_root(section: &Section<'_>, known: &DefinedNames<'_>) -> Route {
         let muted_in = Vec::new();
         let active_in = Vec::new();
         let defaults = Route {
@@ -84,7 +83,7 @@ impl Route {
         root
     }
 
-    fn read(section: &Section<'_>, parent: &Route, known: &Known<'_>, depth: usize) -> Route {
+    fn read(section: &Section<'_>, parent: &Route, known: &DefinedNames<'_>, depth: usize) -> Route {
         let defined = |name: &str, is_defined: &dyn Fn(&str) -> bool, list: &str| {
             if is_defined(name) {
                 Ok(Name::from(name))
@@ -113,7 +112,7 @@ impl Route {
         let mut route = Route {
             receiver: receiver.unwrap_or_else(|| parent.receiver.clone()),
             key: if depth == 0 { matchers.key() } else { format!("{}/{}", parent.key, matchers.key()) },
-            group_by: match section.texts("group_by") {
+            group_by: match section.strings("group_by") {
                 None => parent.group_by.clone(),
                 Some(names) if names == ["..."] => None,
                 Some(names) => Some(names),
@@ -136,7 +135,7 @@ impl Route {
             section.report(&["group_by"], "'...' cannot be combined with other labels");
         }
 
-        let names = section.texts("group_by").unwrap_or_default();
+        let names = section.strings("group_by").unwrap_or_default();
         if let Some(name) = names.iter().find(|name| name.contains([',', ' '])) {
             section.warn(
                 &["group_by"],

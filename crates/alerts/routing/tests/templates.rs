@@ -3,14 +3,15 @@
 use crate::labels;
 use model::{Identity, Level};
 use routing::templates::{Data, library};
-use routing::{Alert, Notification};
+use routing::{Notification, RoutedAlert};
 use template::Template;
 
 fn notification() -> Notification {
     let alert = |host: &str, ends| {
         let labels = labels(&format!("alertname=Down host={host} team=db"));
         let annotations = crate::labels(&format!("summary={host}-is-down generatorURL=http://p/{host}"));
-        let alert = Alert { labels, annotations, level: Level::Warning, starts: 3_600_000_000_000, ends };
+        let alert =
+            RoutedAlert { labels, annotations, level: Level::Warning, starts: 3_600_000_000_000, ends };
         (("t".into(), host.into()), alert)
     };
     let alerts = vec![alert("a", None), alert("b", None), alert("c", Some(7_200_000_000_000))];

@@ -28,10 +28,10 @@ mod validate;
 
 pub use duration::{format_duration, parse_duration};
 pub use environment::Environment;
-pub use overrides::{Change, Overrides, Shown};
+pub use overrides::{Change, Overrides, RedactedElement};
 pub use print::{sample, to_toml};
 pub use problem::{Error, Origin, Problem};
-pub use search::{Flags, Loaded, Search};
+pub use search::{Flags, LoadedConfig, Search};
 pub use setting::{Field, RetiredKey, Setting, Shape, Table};
 pub use size::Size;
 pub use tables::Config;

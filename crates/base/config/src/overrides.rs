@@ -43,8 +43,7 @@ pub struct Change {
 
 /// An element of a section, without its secrets.
 #[derive(Clone, Debug, PartialEq)]
-#[deprecated = "RENAME Shown RedactedElement"]
-pub struct Shown {
+pub struct RedactedElement {
     pub name: String,
     /// A secret shows only whether it is set, and a map of secrets only its keys. URLs have no passwords.
     pub options: BTreeMap<&'static str, Value>,
@@ -236,11 +235,11 @@ impl Config {
     }
 
     /// The sections that the API may change, without those that have no element.
-    pub fn shown(&self) -> BTreeMap<&'static str, Vec<Shown>> {
+    pub fn shown(&self) -> BTreeMap<&'static str, Vec<RedactedElement>> {
         let sections = self.fields().iter().zip(self.settings()).filter(|(field, _)| field.overridable);
         let shown = sections.map(|(field, setting)| {
             let tables = tables(setting.shape()).into_iter();
-            (field.key, tables.map(|table| Shown::of(field, table)).collect::<Vec<_>>())
+            (field.key, tables.map(|table| RedactedElement::of(field, table)).collect::<Vec<_>>())
         });
         shown.filter(|(_, elements)| !elements.is_empty()).collect()
     }
@@ -316,8 +315,8 @@ fn set(setting: &mut dyn Setting, field: &Field, value: &Value) -> Result<(), St
     read_value(setting, field, value)
 }
 
-impl Shown {
-    fn of(section: &Field, table: &dyn Table) -> Shown {
+impl RedactedElement {
+    fn of(section: &Field, table: &dyn Table) -> RedactedElement {
         // Farad's own secrets appear only when set, so that `redacted` is otherwise the list that Kapacitor's clients know.
         let listed = |(field, setting): &(&Field, &dyn Setting)| {
             !(field.own && field.redacted && strings(setting.shape()).is_empty())
@@ -339,7 +338,7 @@ impl Shown {
             (field.option(), value)
         };
 
-        Shown {
+        RedactedElement {
             name: name_of(section, table),
             options: settings().map(option).collect(),
             redacted: settings()

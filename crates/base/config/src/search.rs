@@ -41,8 +41,7 @@ pub struct Flags<'a> {
 
 /// A configuration that passed every check.
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Loaded LoadedConfig"]
-pub struct Loaded {
+pub struct LoadedConfig {
     pub config: Config,
     /// `None` for built-in defaults.
     pub source: Option<PathBuf>,
@@ -84,7 +83,7 @@ impl<'a> Search<'a> {
 impl Config {
     /// Loads the configuration: defaults, then the file, then the environment, then flags; and
     /// checks it. Every problem found is in the error.
-    pub fn load(search: &Search<'_>) -> Result<Loaded, Error> {
+    pub fn load(search: &Search<'_>) -> Result<LoadedConfig, Error> {
         let source = search.file();
         let text = match &source {
             Some(path) => read_text(path)?,
@@ -97,7 +96,7 @@ impl Config {
         }
 
         match config.complete(&text, search.env, search.flags) {
-            Ok((config, warnings)) => Ok(Loaded { config, source, warnings }),
+            Ok((config, warnings)) => Ok(LoadedConfig { config, source, warnings }),
             Err(problems) => Err(Error::Invalid { path: source, problems }),
         }
     }

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use crate::probe::probe;
-use config::{Config, Environment, Error, Loaded, Origin, Search, Shape, Table};
+use config::{Config, Environment, Error, LoadedConfig, Origin, Search, Shape, Table};
 
 /// Loads a file that has these lines after the data directory, with the variables.
-fn load(file: &str, variables: &[(&str, &str)]) -> Result<Loaded, Error> {
+fn load(file: &str, variables: &[(&str, &str)]) -> Result<LoadedConfig, Error> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("kapacitor.conf");
     std::fs::write(&path, format!("data_dir='/d'\n{file}")).unwrap();

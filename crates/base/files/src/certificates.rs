@@ -13,8 +13,7 @@ use std::time::{Duration, Instant, SystemTime};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A value that is loaded from files, such as a TLS configuration, and reloaded when they change.
-#[deprecated = "RENAME Reloading Reloader"]
-pub struct Reloading<T, E> {
+pub struct Reloader<T, E> {
     /// The port, for the log.
     port: &'static str,
     files: Vec<PathBuf>,
@@ -32,7 +31,7 @@ struct LastCheck {
 /// Modification time and length of a file.
 type Stamp = (SystemTime, u64);
 
-impl<T, E: Display> Reloading<T, E> {
+impl<T, E: Display> Reloader<T, E> {
     /// Loads for the first time. `port` names the port in the log, such as "the peer port".
     pub fn new(
         port: &'static str,
@@ -42,7 +41,7 @@ impl<T, E: Display> Reloading<T, E> {
         // Taken before the files are read, so that a change in between is noticed later.
         let last_check = Mutex::new(LastCheck { stamps: stamps(&files), checked: Instant::now() });
         let current = ArcSwap::from_pointee(load()?);
-        Ok(Reloading { port, files, load: Box::new(load), current, last_check })
+        Ok(Reloader { port, files, load: Box::new(load), current, last_check })
     }
 
     /// Reloads the files immediately. If they are unusable, the old content stays.
@@ -75,7 +74,7 @@ impl<T, E: Display> Reloading<T, E> {
     }
 }
 
-impl<T, E> Debug for Reloading<T, E> {
+impl<T, E> Debug for Reloader<T, E> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reloading").field("files", &self.files).finish_non_exhaustive()
     }
@@ -121,7 +120,7 @@ mod tests {
             Ok(text) if text.starts_with("half") => Err("half a certificate".to_owned()),
             read => read.map_err(|error| error.to_string()),
         };
-        let reloading = Reloading::new("a port", vec![path.clone()], load).unwrap();
+        let reloading = Reloader::new("a port", vec![path.clone()], load).unwrap();
 
         let after_a_while = || {
             let before =

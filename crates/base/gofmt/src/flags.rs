@@ -22,8 +22,7 @@ pub enum Kind {
 
 /// Flags that were given, and the arguments after them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Parsed ParsedFlags"]
-pub struct Parsed {
+pub struct ParsedFlags {
     given: Vec<(&'static str, String)>,
     pub rest: Vec<String>,
 }
@@ -35,7 +34,7 @@ pub enum Refusal {
     Wrong(String),
 }
 
-impl Parsed {
+impl ParsedFlags {
     /// The last value of a text flag; empty when it was not given.
     pub fn text(&self, name: &str) -> &str {
         self.all(name).last().unwrap_or("")
@@ -48,7 +47,7 @@ impl Parsed {
     }
 
     /// Adds flags that were given later, and returns the arguments after them.
-    pub fn merge(&mut self, later: Parsed) -> Vec<String> {
+    pub fn merge(&mut self, later: ParsedFlags) -> Vec<String> {
         self.given.extend(later.given);
         later.rest
     }
@@ -59,17 +58,17 @@ impl Parsed {
 }
 
 /// Reads flags up to the first other argument.
-pub fn parse(flags: &[Flag], args: &[String]) -> Result<Parsed, Refusal> {
+pub fn parse(flags: &[Flag], args: &[String]) -> Result<ParsedFlags, Refusal> {
     read(flags, args, false)
 }
 
 /// Reads flags before, between and after the other arguments, for commands that Kapacitor does not have.
-pub fn parse_anywhere(flags: &[Flag], args: &[String]) -> Result<Parsed, Refusal> {
+pub fn parse_anywhere(flags: &[Flag], args: &[String]) -> Result<ParsedFlags, Refusal> {
     read(flags, args, true)
 }
 
-fn read(flags: &[Flag], args: &[String], anywhere: bool) -> Result<Parsed, Refusal> {
-    let mut parsed = Parsed::default();
+fn read(flags: &[Flag], args: &[String], anywhere: bool) -> Result<ParsedFlags, Refusal> {
+    let mut parsed = ParsedFlags::default();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         // A lone dash is an argument: it stands for standard input.
@@ -177,7 +176,7 @@ mod tests {
         line.split_whitespace().map(str::to_owned).collect()
     }
 
-    fn read(line: &str) -> Result<Parsed, Refusal> {
+    fn read(line: &str) -> Result<ParsedFlags, Refusal> {
         parse(FLAGS, &words(line))
     }
 

@@ -13,21 +13,20 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// How much of a response is quoted in an error.
 const REASON_BYTES_MAX: usize = 300;
 
-#[deprecated = "RENAME Fetched FetchedResponse"]
-pub struct Fetched {
+pub struct FetchedResponse {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
 }
 
-pub async fn fetch(request: RequestBuilder) -> Result<Fetched, String> {
+pub async fn fetch(request: RequestBuilder) -> Result<FetchedResponse, String> {
     let response = crate::send(request.timeout(TIMEOUT)).await.map_err(|error| crate::root_cause(&error))?;
     let status = response.status().as_u16();
     let headers = response.headers().clone();
-    Ok(Fetched { status, headers, body: crate::body(response, BODY_BYTES_MAX).await? })
+    Ok(FetchedResponse { status, headers, body: crate::body(response, BODY_BYTES_MAX).await? })
 }
 
-impl Fetched {
+impl FetchedResponse {
     /// The JSON of a successful response. Servers give the cause of an error in `message`.
     pub fn json(&self) -> Result<Value, Failure> {
         let json = serde_json::from_slice::<Value>(&self.body);

@@ -9,7 +9,7 @@ mod tls;
 
 pub use blocked::{block, send};
 pub use connection::{Connection, Proxy};
-pub use fetched::{Fetched, fetch};
+pub use fetched::{FetchedResponse, fetch};
 pub use tls::{Tls, Versions, read as read_pem};
 
 use blocked::{Resolver, names_blocked};

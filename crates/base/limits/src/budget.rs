@@ -115,10 +115,9 @@ impl Reservation {
     }
 
     /// The error for a body that could not reserve `more` bytes.
-    #[deprecated = "RENAME no_room exhausted_error"]
-    pub fn no_room(&self, more: usize) -> NoRoom {
+    pub fn exhausted_error(&self, more: usize) -> BudgetError {
         let max = self.max;
-        if self.bytes + more as u64 > max { NoRoom::Ever { max } } else { NoRoom::Now }
+        if self.bytes + more as u64 > max { BudgetError::TooLarge { max } } else { BudgetError::Exhausted }
     }
 
     /// Releases all but `bytes`.
@@ -141,19 +140,16 @@ impl Drop for Reservation {
 
 /// Why there is no memory for a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[deprecated = "RENAME NoRoom BudgetError"]
-pub enum NoRoom {
+pub enum BudgetError {
     #[error(
         "too many concurrent requests, or too large ones: there is no memory for this body now; try again, or send smaller batches"
     )]
-    #[deprecated = "RENAME Now Exhausted"]
-    Now,
+    Exhausted,
     /// The body exceeds the whole budget.
     #[error(
         "the body takes more memory than the {max} bytes that this server has for all bodies: send smaller batches, or give the server more memory (up to a quarter of it is for bodies)"
     )]
-    #[deprecated = "RENAME Ever TooLarge"]
-    Ever { max: u64 },
+    TooLarge { max: u64 },
 }
 
 #[cfg(test)]
@@ -167,7 +163,10 @@ mod tests {
         let mut other = budget.reserve();
         assert!(first.grow(6) && !other.grow(5) && other.grow(4) && !first.grow(1));
         assert_eq!((first.bytes(), other.bytes()), (6, 4));
-        assert_eq!((first.no_room(4), first.no_room(5)), (NoRoom::Now, NoRoom::Ever { max: 10 }));
+        assert_eq!(
+            (first.exhausted_error(4), first.exhausted_error(5)),
+            (BudgetError::Exhausted, BudgetError::TooLarge { max: 10 })
+        );
 
         drop(first);
         assert!(!budget.reserve_half().grow(2) && budget.reserve_half().grow(1));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::header::EXPECT;
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
-use limits::budget::NoRoom;
+use limits::budget::BudgetError;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -75,11 +75,11 @@ pub async fn drain_refused(headers: &HeaderMap, body: &mut Body) {
 }
 
 /// The response to a body for which there is no memory. `error` builds it from a status and a message.
-pub fn without_memory(shortage: NoRoom, error: fn(StatusCode, &str) -> Reply) -> Reply {
+pub fn without_memory(shortage: BudgetError, error: fn(StatusCode, &str) -> Reply) -> Reply {
     let text = shortage.to_string();
     match shortage {
-        NoRoom::Now => error(StatusCode::SERVICE_UNAVAILABLE, &text).retry_after(1),
-        NoRoom::Ever { .. } => error(StatusCode::PAYLOAD_TOO_LARGE, &text),
+        BudgetError::Exhausted => error(StatusCode::SERVICE_UNAVAILABLE, &text).retry_after(1),
+        BudgetError::TooLarge { .. } => error(StatusCode::PAYLOAD_TOO_LARGE, &text),
     }
 }
 

@@ -38,13 +38,13 @@ pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
     let invalid = |why: String| format!("invalid handler spec: {why}");
     if alert_types::check_topic_name(topic).is_err() {
         // Kapacitor's error names the handler, not the topic.
-        let wrong = alert_types::Error::TopicName(spec.id.to_string());
+        let wrong = alert_types::DefinitionError::TopicName(spec.id.to_string());
         return Err(invalid(wrong.to_string()));
     }
 
     alert_types::check_handler_id(&spec.id).map_err(|error| invalid(error.to_string()))?;
     if spec.kind.is_empty() {
-        return Err(invalid(alert_types::Error::NoKind.to_string()));
+        return Err(invalid(alert_types::DefinitionError::NoKind.to_string()));
     }
     Ok(())
 }

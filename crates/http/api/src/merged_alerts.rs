@@ -3,8 +3,8 @@
 use crate::error::ApiError;
 use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
-use alert_types::{Ack, Change, Labels, Lost};
-use alerting::MemberKey;
+use alert_types::{Ack, Change, Labels, LostDelivery};
+use alerting::AlertKey;
 use alerting::groups::{Group, GroupName};
 use alerting::received::RECEIVED;
 use alerting::{Alert, Alerting};
@@ -110,7 +110,7 @@ impl<'c> MergedAlert<'c> {
 
     /// An alert that inhibits it by a rule of the routing tree.
     pub fn inhibited_by(&self) -> Option<&'c Alert> {
-        let (_, MemberKey { topic, id, task }) =
+        let (_, AlertKey { topic, id, task }) =
             self.records.iter().find_map(|(topic, alert)| self.alerting.inhibiting_rule(topic, alert))?;
         self.alerting.topics.alert(topic, id, task)
     }
@@ -124,7 +124,7 @@ impl<'c> MergedAlert<'c> {
         self.routed().map(|(topic, alert)| groups_of(self.alerting, topic, alert)).unwrap_or_default()
     }
 
-    pub fn lost(&self) -> Vec<&'c Lost> {
+    pub fn lost(&self) -> Vec<&'c LostDelivery> {
         self.records.iter().flat_map(|&(topic, alert)| self.alerting.lost(topic, &alert.state.id)).collect()
     }
 

@@ -24,8 +24,7 @@ pub struct Settings {
     /// The valid lines of a write count even if others are invalid.
     pub partial_writes: bool,
     /// The total memory of large responses, in bytes.
-    #[deprecated = "RENAME answer_bytes_max response_bytes_max"]
-    pub answer_bytes_max: u64,
+    pub response_bytes_max: u64,
     pub client_limits: ClientLimits,
     pub timeouts: Timeouts,
     pub origins: Origins,

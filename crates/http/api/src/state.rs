@@ -92,7 +92,7 @@ impl Server {
         let node = [random[0] | 1, random[1], random[2], random[3], random[4], random[5]];
         let body_memory = engine.options().incoming_memory.clone();
         let response_memory =
-            ResponseMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
+            ResponseMemory::new(settings.response_bytes_max, settings.timeouts.response_memory);
         let live_pages = LivePages::new(settings.timeouts.page_refresh);
         let auth = Authenticator::new(engine.clone(), settings.auth.clone());
         let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADERS_PART);
@@ -120,7 +120,7 @@ impl Server {
 
     /// While this member is isolated, its current tasks and alerts are in a separate engine.
     pub fn for_reading(self: Arc<Server>) -> Arc<Server> {
-        match self.engine.alone() {
+        match self.engine.isolated_engine() {
             Some(engine) => Arc::new(Server {
                 jobs: self.jobs.seen_from(engine.clone()),
                 engine,

@@ -1,6 +1,6 @@
 //! TLS for the API.
 
-use files::certificates::{Reloading, chain};
+use files::certificates::{Reloader, chain};
 use listeners::Stream;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::PrivateKeyDer;
@@ -44,7 +44,7 @@ pub struct TlsSettings {
 }
 
 /// The certificate of a port, and how it is used.
-pub type Tls = Reloading<ServerConfig, String>;
+pub type Tls = Reloader<ServerConfig, String>;
 
 impl TlsSettings {
     /// Reads the files. The error names the setting that cannot be used.
@@ -53,7 +53,7 @@ impl TlsSettings {
             self.key.clone_from(&self.certificate);
         }
         let files = vec![self.certificate.clone(), self.key.clone()];
-        Reloading::new(self.port, files, move || self.config())
+        Reloader::new(self.port, files, move || self.config())
     }
 
     fn config(&self) -> Result<ServerConfig, String> {

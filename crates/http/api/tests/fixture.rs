@@ -82,7 +82,7 @@ impl Fixture {
 
     pub async fn start_limited(max_body_bytes: u64, body_bytes_max: u64, response_memory: u64) -> Fixture {
         let limits =
-            |settings: Settings| Settings { max_body_bytes, answer_bytes_max: response_memory, ..settings };
+            |settings: Settings| Settings { max_body_bytes, response_bytes_max: response_memory, ..settings };
         Fixture::start_in(body_bytes_max, limits, None, Config::default()).await
     }
 
@@ -151,7 +151,7 @@ impl Fixture {
             write_tracing: true,
             max_body_bytes: 0,
             partial_writes: false,
-            answer_bytes_max: u64::MAX,
+            response_bytes_max: u64::MAX,
             client_limits: ClientLimits::default(),
             timeouts: Timeouts {
                 check_interval: Duration::from_millis(100),

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 #[global_allocator]
-static ALLOCATOR: allocator::Counting = allocator::Counting;
+static ALLOCATOR: allocator::CountingAllocator = allocator::CountingAllocator;
 
 struct Log(Arc<LogStreams>);
 
@@ -73,7 +73,7 @@ async fn many_large_responses_take_little_memory() {
         write_tracing: false,
         max_body_bytes: 0,
         partial_writes: false,
-        answer_bytes_max: u64::MAX,
+        response_bytes_max: u64::MAX,
         client_limits: api::ClientLimits::default(),
         timeouts: api::Timeouts::default(),
         prefix: Default::default(),

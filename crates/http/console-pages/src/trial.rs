@@ -8,7 +8,7 @@ use crate::text::{plural, short, shown};
 use jiff::tz::TimeZone;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeMap;
-use timeline::{Compared, Difference, Episode, Plot, date_and_time, drawing};
+use timeline::{AlertComparison, Difference, Episode, Plot, date_and_time, drawing};
 
 /// The id of the form with the script. The choice of groups in a trial's result belongs to it.
 pub const FORM: &str = "editing";
@@ -39,7 +39,7 @@ pub struct Comparison {
     /// The number of alerts with each difference.
     pub counts: BTreeMap<Difference, usize>,
     /// There may be more.
-    pub alerts: Vec<Compared>,
+    pub alerts: Vec<AlertComparison>,
     /// A remark on the data.
     pub remark: String,
     /// The times of the timeline and the table are in this zone.

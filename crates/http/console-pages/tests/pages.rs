@@ -16,7 +16,7 @@ use jiff::tz::TimeZone;
 use model::{Level, TagSet, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use timeline::{Compared, Difference, Episode, Plot};
+use timeline::{AlertComparison, Difference, Episode, Plot};
 
 /// Ends a script, a text area, an attribute and a tag, and has a control character and one that turns the direction around.
 const EVIL: &str = "</textarea></script><script>alert(1)</script>\" onload=\"x' &lt;\u{1b}[31m\u{202e}\0";
@@ -171,7 +171,8 @@ fn plots() -> Vec<Plot> {
 
 fn tried(is_new: bool) -> TrialResult {
     let episode = Episode { from: 1, to: None, levels: vec![(1, Level::Warning)] };
-    let alert = Compared { id: evil(), old: None, new: Some(episode), difference: Difference::Appears };
+    let alert =
+        AlertComparison { id: evil(), old: None, new: Some(episode), difference: Difference::Appears };
     TrialResult {
         data: evil(),
         outcome: Ok(Comparison {

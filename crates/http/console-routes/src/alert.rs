@@ -2,7 +2,7 @@
 
 use super::firing::{FiringAlerts, TopicAlert, distinct, plain};
 use super::{Page, PageRequest, history, rule};
-use alert_types::{Lost, Role};
+use alert_types::{LostDelivery, Role};
 use alerting::plan::Reason;
 use alerting::{Alerting, explain};
 use api::Server;
@@ -147,7 +147,12 @@ fn receivers(alert: &MergedAlert<'_>, now: Time) -> Vec<Receiver> {
     all.map(|status| receiver(alert.alerting, status, &lost, now)).collect()
 }
 
-fn receiver(alerting: &Alerting, status: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
+fn receiver(
+    alerting: &Alerting,
+    status: &explain::ReceiverExplanation<'_>,
+    lost: &[&LostDelivery],
+    now: Time,
+) -> Receiver {
     let spec = &status.handler.spec;
     let lost = lost.iter().find(|lost| lost.topic == status.topic && lost.handler == spec.id);
     let (progress, error) = match (&status.pending, lost) {

@@ -5,7 +5,7 @@ use super::form::{Submission, back};
 use super::search::Search;
 use super::{Page, PageRequest};
 use alert_types::labels::{Matcher, quoted, write};
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use api::Server;
 use api::operations::{ACKNOWLEDGE, SILENCES};
 use api::reply::Reply;
@@ -138,13 +138,13 @@ fn shared_tags(alerts: &[(Urgency, TopicAlert<'_>)]) -> Vec<(String, String)> {
 struct Key(Name, String, Vec<Name>, #[serde(default)] Option<Name>);
 
 /// The alerts that a form names.
-fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<Selected>, Reply> {
+fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<SelectedAlert>, Reply> {
     let invalid = || Reply::bad_request("The form is invalid: reload the page.");
     let mut alerts = Vec::new();
     for key in keys {
         let Key(id, level, topics, task) = serde_json::from_str(key).map_err(|_| invalid())?;
         let level = Level::parse(&level).ok_or_else(invalid)?;
-        alerts.extend(topics.into_iter().map(|topic| Selected {
+        alerts.extend(topics.into_iter().map(|topic| SelectedAlert {
             topic,
             id: id.clone(),
             task: task.clone(),
@@ -185,10 +185,10 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
 
 /// Matchers for the selected alerts. If their ids do not fit into one, the tags that they share stand for them, and the
 /// form's preview shows what else those match.
-fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
+fn matchers(catalog: &Catalog, alerts: &[SelectedAlert]) -> Vec<String> {
     let mut records = Vec::new();
     let mut has_namesakes = false;
-    for Selected { topic, id, task, .. } in alerts {
+    for SelectedAlert { topic, id, task, .. } in alerts {
         let all = catalog.alerting().topics.with_id(topic, id);
         has_namesakes |= all.len() > 1;
         records

@@ -44,8 +44,9 @@ pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page
 
 pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
     let lost = catalog.history().lost(number).iter();
-    let name =
-        |lost: &alert_types::Lost| insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler);
+    let name = |lost: &alert_types::LostDelivery| {
+        insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler)
+    };
     let lost = lost.map(|lost| format!("delivery to {} failed: {} {}", name(lost), lost.reason, lost.error));
     let silenced = (!change.silence.is_empty()).then(|| "silenced".to_owned());
     let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());

@@ -51,8 +51,8 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
     };
 
     let inhibitions = routes.inhibit_rules.iter().map(|rule| Inhibition {
-        source: rule.source.texts(),
-        target: rule.target.texts(),
+        source: rule.source.to_strings(),
+        target: rule.target.to_strings(),
         equal: rule.equal.clone(),
         applies: labels.is_some_and(|labels| rule.target.matches(labels)),
     });
@@ -79,7 +79,7 @@ fn route(own: &Route, ends: &[&Route], current: &[Name]) -> view::Route {
     let children: Vec<view::Route> = own.children.iter().map(|child| route(child, ends, current)).collect();
     let is_destination = ends.iter().any(|end| std::ptr::eq(*end, own));
     view::Route {
-        matchers: own.matchers.texts(),
+        matchers: own.matchers.to_strings(),
         receiver: own.receiver.to_string(),
         settings: settings(own, current),
         continues: own.continues,

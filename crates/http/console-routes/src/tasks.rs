@@ -1,7 +1,7 @@
 //! Gathers tasks and their nodes.
 
 use super::{Page, PageRequest, rule, script, trial, variables};
-use alert_types::{Change, Lost};
+use alert_types::{Change, LostDelivery};
 use api::Server;
 use api::reply::Reply;
 use catalog::{Dbrp, Status};
@@ -136,7 +136,7 @@ pub async fn task(
     };
     let UnsavedEdit { script, form, tried } = unsaved.unwrap_or_else(unchanged);
 
-    let lost = |(change, lost): &(Change, Lost)| {
+    let lost = |(change, lost): &(Change, LostDelivery)| {
         let receiver =
             insight::names::receiver(server.engine.catalog().alerting(), &lost.topic, &lost.handler);
         (change.id.to_string(), receiver, lost.why().to_owned())

@@ -14,8 +14,8 @@ mod protobuf;
 pub mod remote_write;
 
 pub use error::Error;
-pub use lines::{Lines, Series, Value, Written};
-pub use packed::Packed;
+pub use lines::{ConversionStats, Lines, Series, Value};
+pub use packed::EncodedBody;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const NANOS_PER_MILLI: i64 = 1_000_000;

@@ -98,8 +98,7 @@ impl<'a> Series<'a> {
 
 /// Statistics of a conversion to line protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Written ConversionStats"]
-pub struct Written {
+pub struct ConversionStats {
     pub points: u64,
     /// Approximate memory of the points until they are written.
     pub bytes: usize,
@@ -122,18 +121,18 @@ pub struct Lines<'s> {
     sink: Option<Sink<'s>>,
     text: Vec<u8>,
     bytes_max: usize,
-    written: Written,
+    written: ConversionStats,
 }
 
 impl<'s> Lines<'s> {
     /// A few bytes of input can stand for many points with long names. So the memory that they take is bounded.
     pub fn new(bytes_max: usize, sink: Sink<'s>) -> Lines<'s> {
-        Lines { sink: Some(sink), text: Vec::new(), bytes_max, written: Written::default() }
+        Lines { sink: Some(sink), text: Vec::new(), bytes_max, written: ConversionStats::default() }
     }
 
     /// Measures the points in [`ConversionStats::bytes`] without writing them.
     pub fn measure(bytes_max: usize) -> Lines<'s> {
-        Lines { sink: None, text: Vec::new(), bytes_max, written: Written::default() }
+        Lines { sink: None, text: Vec::new(), bytes_max, written: ConversionStats::default() }
     }
 
     /// Writes a point, or leaves it out as [`Self::try_point`] does and counts it.
@@ -253,7 +252,7 @@ impl<'s> Lines<'s> {
     }
 
     /// Flushes the remaining lines.
-    pub fn finish(self) -> Written {
+    pub fn finish(self) -> ConversionStats {
         if let Some(sink) = self.sink.filter(|_| !self.text.is_empty()) {
             sink(&self.text);
         }

@@ -52,8 +52,7 @@ struct Point<'a> {
 
 /// A point that was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Failed RejectedPoint"]
-pub struct Failed {
+pub struct RejectedPoint {
     /// As it was sent, in JSON.
     pub point: String,
     pub error: String,
@@ -61,7 +60,7 @@ pub struct Failed {
 
 /// Reads the body of a request: one point, or a list of points. Invalid points are skipped, and returned up to a size
 /// limit.
-pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> {
+pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<RejectedPoint>, Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
     let mut failed = Vec::new();
     let mut bytes_left = FAILED_BYTES_MAX;
@@ -71,7 +70,7 @@ pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> 
         let why = format!("{error}: {}", shown(point));
         if let Some(left) = bytes_left.checked_sub(point.len() + error.len()) {
             bytes_left = left;
-            failed.push(Failed { point: point.to_owned(), error });
+            failed.push(RejectedPoint { point: point.to_owned(), error });
         }
         lines.or_reject(Err(Error::Rejected(why)))
     };

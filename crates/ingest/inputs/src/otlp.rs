@@ -20,7 +20,7 @@ mod response;
 
 use crate::lines::Tags;
 use crate::{Error, Lines, Series, Value};
-pub use response::{json_answer, protobuf_answer, protobuf_error};
+pub use response::{json_response, protobuf_error, protobuf_response};
 use std::borrow::Cow;
 
 /// Reads requests.

@@ -10,8 +10,7 @@ const PIECE_BYTES: usize = 64 << 10;
 
 /// A body as it was sent.
 #[derive(Clone, Copy, Debug)]
-#[deprecated = "RENAME Packed EncodedBody"]
-pub enum Packed<'a> {
+pub enum EncodedBody<'a> {
     Plain(&'a [u8]),
     /// Any number of members.
     Gzip(&'a [u8]),
@@ -21,7 +20,7 @@ pub enum Packed<'a> {
     Snappy(&'a [u8]),
 }
 
-impl<'a> Packed<'a> {
+impl<'a> EncodedBody<'a> {
     /// Unpacks the body. `reserve` is called before each allocation, and returns false when there is no memory.
     pub fn unpack(
         self,
@@ -30,15 +29,15 @@ impl<'a> Packed<'a> {
     ) -> Result<Cow<'a, [u8]>, Error> {
         let mut try_reserve = |bytes| if reserve(bytes) { Ok(()) } else { Err(Error::NoMemory(bytes)) };
         match self {
-            Packed::Plain(body) if body.len() > bytes_max => Err(Error::TooLarge(bytes_max)),
-            Packed::Plain(body) => Ok(Cow::Borrowed(body)),
-            Packed::Gzip(body) => {
+            EncodedBody::Plain(body) if body.len() > bytes_max => Err(Error::TooLarge(bytes_max)),
+            EncodedBody::Plain(body) => Ok(Cow::Borrowed(body)),
+            EncodedBody::Gzip(body) => {
                 inflate("gzip", MultiGzDecoder::new(body), bytes_max, try_reserve).map(Cow::Owned)
             }
-            Packed::Deflate(body) => {
+            EncodedBody::Deflate(body) => {
                 inflate("deflate", ZlibDecoder::new(body), bytes_max, try_reserve).map(Cow::Owned)
             }
-            Packed::Snappy(body) => {
+            EncodedBody::Snappy(body) => {
                 let invalid = |error| Error::new(format!("cannot unpack snappy: {error}"));
                 let bytes = snap::raw::decompress_len(body).map_err(invalid)?;
                 if bytes > bytes_max {

@@ -5,7 +5,7 @@ use crate::encode;
 use inputs::collectd::{Reader, Security, Types, Users};
 use inputs::graphite::Templates;
 use inputs::prometheus::{Format, scrape};
-use inputs::{Error, Lines, Written, opentsdb, otlp, remote_write};
+use inputs::{ConversionStats, Error, Lines, opentsdb, otlp, remote_write};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ fn lines(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> String {
     let mut sink = |chunk: &[u8]| text.extend_from_slice(chunk);
     let mut lines = Lines::new(1 << 20, &mut sink);
     let parsed = parse(&mut lines);
-    let Written { points, dropped, rejected, rejection, .. } = lines.finish();
+    let ConversionStats { points, dropped, rejected, rejection, .. } = lines.finish();
     let mut text = String::from_utf8(text).expect("line protocol is UTF-8");
     assert_eq!(text.lines().count() as u64, points);
 

@@ -4,7 +4,7 @@ use crate::encode;
 use inputs::collectd::{Reader, Types};
 use inputs::graphite::Templates;
 use inputs::prometheus::{Format, scrape};
-use inputs::{Error, Lines, Packed, Series, Value, opentsdb, otlp, remote_write};
+use inputs::{EncodedBody, Error, Lines, Series, Value, opentsdb, otlp, remote_write};
 use line::{Builder, LANE_NONE, Limits, MORE_NONE, Parser, Precision, Router, SeriesIndex, Slot};
 use model::{Origin, TagSet};
 use proptest::prelude::*;
@@ -94,7 +94,12 @@ fn try_all(bytes: &[u8]) {
         accepted(|lines| opentsdb::put(line, lines));
     }
 
-    for packed in [Packed::Plain(bytes), Packed::Gzip(bytes), Packed::Deflate(bytes), Packed::Snappy(bytes)] {
+    for packed in [
+        EncodedBody::Plain(bytes),
+        EncodedBody::Gzip(bytes),
+        EncodedBody::Deflate(bytes),
+        EncodedBody::Snappy(bytes),
+    ] {
         assert!(packed.unpack(1000, &mut |_| true).map_or(true, |unpacked| unpacked.len() <= 1000));
     }
 }
@@ -171,8 +176,8 @@ fn little_input_never_becomes_much() {
     zeros.read_to_end(&mut bomb).expect("memory is readable");
 
     // The header of snappy announces 4 GiB.
-    let snappy = Packed::Snappy(&[0xff, 0xff, 0xff, 0xff, 0x0f, 0]);
-    for packed in [Packed::Gzip(&bomb), snappy] {
+    let snappy = EncodedBody::Snappy(&[0xff, 0xff, 0xff, 0xff, 0x0f, 0]);
+    for packed in [EncodedBody::Gzip(&bomb), snappy] {
         assert_eq!(packed.unpack(1 << 20, &mut |_| true), Err(Error::TooLarge(1 << 20)));
     }
 
@@ -182,7 +187,7 @@ fn little_input_never_becomes_much() {
         bytes_left = left.unwrap_or(bytes_left);
         left.is_some()
     };
-    let unpacked = Packed::Gzip(&bomb).unpack(64 << 20, &mut reserve);
+    let unpacked = EncodedBody::Gzip(&bomb).unpack(64 << 20, &mut reserve);
     assert_eq!(unpacked, Err(Error::NoMemory(64 << 10)), "memory is reserved before it is allocated");
 
     let mut series = Series::new("m");

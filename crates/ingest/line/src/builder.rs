@@ -48,8 +48,7 @@ pub struct Builder {
 
 /// The runs of a write: lanes in ascending order, each with its runs. Several runs of one lane may
 /// have the same origin.
-#[deprecated = "RENAME Taken LaneRuns"]
-pub type Taken = std::vec::IntoIter<(u32, Vec<SourceRun>)>;
+pub type LaneRuns = std::vec::IntoIter<(u32, Vec<SourceRun>)>;
 
 impl Builder {
     pub fn new() -> Builder {
@@ -63,7 +62,7 @@ impl Builder {
     }
 
     /// Takes the runs out and makes the builder ready for the next write.
-    pub fn take(&mut self) -> Taken {
+    pub fn take(&mut self) -> LaneRuns {
         let mut out: Vec<(u32, Vec<SourceRun>)> = Vec::new();
         let mut finished = std::mem::take(&mut self.full);
         for at in 0..self.active {

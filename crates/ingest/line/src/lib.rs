@@ -27,7 +27,7 @@ mod stamp;
 mod strict;
 mod text;
 
-pub use builder::{Builder, Taken};
+pub use builder::{Builder, LaneRuns};
 pub use error::{BadLine, Error, Limits};
 pub use index::SeriesIndex;
 pub use parser::{Parser, Summary};

@@ -2,10 +2,10 @@
 //! second subscription would send that server every point twice.
 
 use crate::Listeners;
-use effects::clusters::{Named, Subscriptions};
+use effects::clusters::{NamedCluster, Subscriptions};
 use engine::status::{Problem, Severity};
 use futures::future::join_all;
-use influx::{Existing, Responder, SUBSCRIPTION_PREFIX as PREFIX, address_of};
+use influx::{Inventory, Responder, SUBSCRIPTION_PREFIX as PREFIX, address_of};
 use std::collections::BTreeSet;
 
 /// The protocol that needs a port for each subscription.
@@ -51,7 +51,7 @@ pub(crate) fn host_of(address: &str) -> &str {
 impl Listeners {
     pub(crate) async fn owners(
         &self,
-        named: &Named,
+        named: &NamedCluster,
         settings: &Subscriptions,
         addresses: &[String],
     ) -> Owners {
@@ -59,7 +59,7 @@ impl Listeners {
         Owners(addresses.iter().cloned().zip(owners).collect())
     }
 
-    async fn owner(&self, named: &Named, settings: &Subscriptions, address: &str) -> Owner {
+    async fn owner(&self, named: &NamedCluster, settings: &Subscriptions, address: &str) -> Owner {
         let url = |scheme: &str| format!("{scheme}://{address}{}", settings.path);
         if settings.protocol != UDP {
             return self.classify(named.cluster.responder(&url(&settings.protocol)).await);
@@ -92,7 +92,7 @@ impl Listeners {
     pub(crate) async fn address_problem(
         &self,
         influxdb: &str,
-        named: &Named,
+        named: &NamedCluster,
         settings: &Subscriptions,
     ) -> Option<Problem> {
         let me = self.engine.host.replicated.me;
@@ -138,8 +138,8 @@ impl Listeners {
 /// Detects that the subscriptions called `name` are those of a running Kapacitor. A copy of its data directory has its IDs.
 pub(crate) async fn name_conflict(
     influxdb: &str,
-    named: &Named,
-    existing: &Existing,
+    named: &NamedCluster,
+    existing: &Inventory,
     name: &str,
     owners: &Owners,
 ) -> Option<Problem> {

@@ -6,11 +6,11 @@ use crate::Place;
 use crate::addresses::{Generations, GetAddress};
 use crate::ownership::{Owners, UDP, dropped_subscriptions, host_of, kept_subscription, name_conflict};
 use catalog::{Duty, Member, MemberId};
-use effects::clusters::{Clusters, Named, Subscriptions, failure};
+use effects::clusters::{Clusters, NamedCluster, Subscriptions, failure};
 use effects::influx::watch;
 use engine::SUBSCRIBER;
 use engine::status::Problem;
-use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
+use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, SubscriptionSpec};
 use limits::Failure;
 use member::calls::{Call, Envelope};
 use serde::{Deserialize, Serialize};
@@ -275,7 +275,7 @@ impl Listeners {
     async fn synchronize(
         &self,
         cluster: &str,
-        named: &Named,
+        named: &NamedCluster,
         settings: &Subscriptions,
     ) -> Result<(), influx::Error> {
         let wanted = !self.is_unsubscribed.load(Relaxed);
@@ -300,7 +300,7 @@ impl Listeners {
     async fn subscribe(
         &self,
         cluster: &str,
-        named: &Named,
+        named: &NamedCluster,
         settings: &Subscriptions,
         wanted: bool,
     ) -> Result<Vec<Problem>, influx::Error> {
@@ -349,7 +349,7 @@ impl Listeners {
             urls.retain(|url| !owners.is_foreign(url));
         }
 
-        let wanted = Wanted {
+        let wanted = SubscriptionSpec {
             name: &name,
             obsolete: &obsolete,
             included: &settings.included,

@@ -79,13 +79,12 @@ pub enum Detail {
     ServiceAnnotations,
 }
 
-#[deprecated = "RENAME Found TargetsFuture"]
-pub type Found = BoxFuture<'static, Result<Vec<Target>, String>>;
+pub type TargetsFuture = BoxFuture<'static, Result<Vec<Target>, String>>;
 
 /// A way to find targets, and its refresh interval.
 pub struct Discoverer {
     pub interval: Duration,
-    pub find: Box<dyn Fn() -> Found + Send + Sync>,
+    pub find: Box<dyn Fn() -> TargetsFuture + Send + Sync>,
 }
 
 impl Discoverer {
@@ -100,7 +99,7 @@ impl Discoverer {
         let interval = interval.max(Duration::from_secs(1));
         let find = move || {
             let found = find(section.clone());
-            Box::pin(async { Ok(found.await?.into_iter().map(Into::into).collect()) }) as Found
+            Box::pin(async { Ok(found.await?.into_iter().map(Into::into).collect()) }) as TargetsFuture
         };
         Discoverer { interval, find: Box::new(find) }
     }
@@ -108,21 +107,20 @@ impl Discoverer {
 
 /// Why a scraper has no discoverer.
 #[derive(Debug)]
-#[deprecated = "RENAME Missing DiscovererError"]
-pub enum Missing {
+pub enum DiscovererError {
     /// The section exists, but is disabled.
     Disabled,
     Invalid(String),
 }
 
-impl From<String> for Missing {
-    fn from(error: String) -> Missing {
-        Missing::Invalid(error)
+impl From<String> for DiscovererError {
+    fn from(error: String) -> DiscovererError {
+        DiscovererError::Invalid(error)
     }
 }
 
 /// The discoverer that a scraper names by the kind and id of its section.
-pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<Discoverer, Missing> {
+pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<Discoverer, DiscovererError> {
     macro_rules! section {
         ($name:ident) => {
             enabled_section(&config.$name, |section| (&section.id, section.enabled), service, id)?
@@ -156,12 +154,12 @@ fn enabled_section<'a, T>(
     id_and_enabled: fn(&T) -> (&String, bool),
     service: &str,
     id: &str,
-) -> Result<&'a T, Missing> {
+) -> Result<&'a T, DiscovererError> {
     let mut same = sections.iter().filter(|section| id_and_enabled(section).0 == id).peekable();
     if same.peek().is_none() {
-        return Err(Missing::Invalid(format!("there is no [[{service}]] with id = {id:?}")));
+        return Err(DiscovererError::Invalid(format!("there is no [[{service}]] with id = {id:?}")));
     }
-    same.find(|section| id_and_enabled(section).1).ok_or(Missing::Disabled)
+    same.find(|section| id_and_enabled(section).1).ok_or(DiscovererError::Disabled)
 }
 
 /// `HOST:PORT`, with brackets around an IPv6 address.
@@ -235,7 +233,7 @@ fn reason(body: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Detail, Missing, NAME_BYTES_MAX, TARGETS_MAX, add, fake, find};
+    use super::{Detail, DiscovererError, NAME_BYTES_MAX, TARGETS_MAX, add, fake, find};
     use config::Config;
     use config::tables::{Consul, Dns, Gce, Kubernetes, Marathon, Nerve, Triton};
 
@@ -351,9 +349,12 @@ mod tests {
             ("", "", "discoverer-service"),
         ] {
             let refused = find(&config, service, id, Detail::Addresses).err();
-            assert!(matches!(refused, Some(Missing::Invalid(error)) if error.contains(message)), "{service}");
+            assert!(
+                matches!(refused, Some(DiscovererError::Invalid(error)) if error.contains(message)),
+                "{service}"
+            );
         }
 
-        assert!(matches!(find(&config, "dns", "off", Detail::Addresses), Err(Missing::Disabled)));
+        assert!(matches!(find(&config, "dns", "off", Detail::Addresses), Err(DiscovererError::Disabled)));
     }
 }

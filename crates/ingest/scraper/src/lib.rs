@@ -10,7 +10,7 @@ mod relabel;
 
 use config::Config;
 use config::tables::Scraper;
-use discovery::{Detail, Discoverer, Missing};
+use discovery::{Detail, Discoverer, DiscovererError};
 use engine::Engine;
 use job::Job;
 use limits::process;
@@ -63,8 +63,8 @@ fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, String
     let discoverer =
         match discovery::find(config, &section.discoverer_service, &section.discoverer_id, detail) {
             Ok(discoverer) => Some(discoverer),
-            Err(Missing::Disabled) => None,
-            Err(Missing::Invalid(error)) => return Err(wrong(error)),
+            Err(DiscovererError::Disabled) => None,
+            Err(DiscovererError::Invalid(error)) => return Err(wrong(error)),
         };
 
     Ok(PreparedScraper {

@@ -14,6 +14,6 @@ pub use change::Changes;
 pub use effects::may_have_effects;
 pub use lex::quote;
 pub use options::Options;
-pub use prepare::{Sent, sent};
+pub use prepare::{PreparedScript, prepare_script};
 pub use result_write::ResultWrite;
 pub use schedule::schedule;

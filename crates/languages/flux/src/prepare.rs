@@ -18,8 +18,7 @@ const TASKS: &str = "influxdata/influxdb/tasks";
 
 /// A script for InfluxDB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Sent PreparedScript"]
-pub struct Sent {
+pub struct PreparedScript {
     pub query: String,
     /// The URL of the InfluxDB that the script names. Empty if it names none, or several.
     pub host: String,
@@ -28,17 +27,15 @@ pub struct Sent {
     pub org: String,
     pub org_id: String,
     /// For an InfluxDB that has no `to()`.
-    #[deprecated = "RENAME written result_write"]
-    pub written: Option<ResultWrite>,
+    pub result_write: Option<ResultWrite>,
 }
 
 /// `succeeded` is the time of the last successful run, in nanoseconds.
-#[deprecated = "RENAME sent prepare_script"]
-pub fn sent(
+pub fn prepare_script(
     script: &str,
     secrets: &BTreeMap<String, String>,
     succeeded: Option<i64>,
-) -> Result<Sent, String> {
+) -> Result<PreparedScript, String> {
     let script = with_secrets(script, secrets)?;
     let tokens = tokens(&script)?;
     let mut edits: Vec<(usize, usize, String)> = Vec::new();
@@ -69,12 +66,12 @@ pub fn sent(
         edits.push((pair[1].end(), tokens[close].start, kept.join(", ")));
     }
 
-    let mut prepared = Sent::default();
+    let mut prepared = PreparedScript::default();
     connections.sort();
     connections.dedup();
     match &connections[..] {
         [[Some(host), Some(token), Some(org), Some(org_id)]] => {
-            prepared = Sent {
+            prepared = PreparedScript {
                 host: host.clone(),
                 token: token.clone(),
                 org: org.clone(),
@@ -100,7 +97,7 @@ pub fn sent(
     }
 
     prepared.query.push_str(&script[end..]);
-    prepared.written = ResultWrite::of(&prepared.query)?;
+    prepared.result_write = ResultWrite::of(&prepared.query)?;
     Ok(prepared)
 }
 
@@ -159,9 +156,12 @@ fn last_success(tokens: &[Token<'_>], time: i64) -> Option<(usize, usize, String
 mod tests {
     use super::*;
 
-    fn made(script: &str) -> Sent {
+    fn made(script: &str) -> PreparedScript {
         let secrets = BTreeMap::from([("T".to_owned(), "a$\"b".to_owned())]);
-        Sent { written: None, ..sent(script, &secrets, Some(1_000_000_000)).expect("valid") }
+        PreparedScript {
+            result_write: None,
+            ..prepare_script(script, &secrets, Some(1_000_000_000)).expect("valid")
+        }
     }
 
     #[test]
@@ -170,7 +170,7 @@ mod tests {
         let query = "host = \"http://h:8086\"\ntoken = \"\"\nfrom(bucket: \"a/b\")\n  |> range(start: -1h)\n  |> to(bucket: \"c\")";
         assert_eq!(
             made(script),
-            Sent { query: query.into(), host: "http://h:8086".into(), ..Sent::default() }
+            PreparedScript { query: query.into(), host: "http://h:8086".into(), ..PreparedScript::default() }
         );
 
         let script = "import \"influxdata/influxdb/secrets\"\nt = secrets.get(key: \"T\")\ninfluxdb.from(bucket: \"a\", host: \"http://h\", token: t, org: \"o\")";
@@ -191,7 +191,7 @@ mod tests {
             "h = \"http://\" + x\nfrom(bucket: \"a\", host: h)",
             "from(bucket: \"a\", token: secrets.get(key: \"other\"))",
         ] {
-            assert_eq!(made(script), Sent { query: script.into(), ..Sent::default() });
+            assert_eq!(made(script), PreparedScript { query: script.into(), ..PreparedScript::default() });
         }
     }
 

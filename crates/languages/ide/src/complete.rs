@@ -3,7 +3,7 @@
 use crate::cursor::{Cursor, Receiver};
 use crate::manual;
 use crate::syntax;
-use handler::Kind as Handler;
+use handler::HandlerKind;
 use std::collections::BTreeSet;
 use tick::ast::{Link, Span};
 use tick::{Host, Token, TokenKind};
@@ -154,28 +154,28 @@ pub fn describe_member(receiver: &Receiver, link: Link, name: &str) -> Option<(S
     Some((format!("{name}()"), kind.about.to_owned()))
 }
 
-fn handler_of(method: &str) -> Option<&'static Handler> {
+fn handler_of(method: &str) -> Option<&'static HandlerKind> {
     let opens =
-        |kind: &&&Handler| kind.method.as_ref().is_some_and(|own| own.name.eq_ignore_ascii_case(method));
+        |kind: &&&HandlerKind| kind.method.as_ref().is_some_and(|own| own.name.eq_ignore_ascii_case(method));
     handler::KINDS.iter().find(opens).copied()
 }
 
 /// The handler to which the next property belongs.
-fn open_handler(receiver: &Receiver) -> Option<&'static Handler> {
+fn open_handler(receiver: &Receiver) -> Option<&'static HandlerKind> {
     let described = receiver.recorder.describe(receiver.object);
-    let opened = |kind: &&&Handler| {
+    let opened = |kind: &&&HandlerKind| {
         kind.method.as_ref().is_some_and(|method| described.strip_prefix("*pipeline.") == Some(method.go))
     };
     handler::KINDS.iter().find(opened).copied()
 }
 
 /// The description of a handler's option.
-fn option(kind: &Handler, property: &str) -> Option<&'static str> {
+fn option(kind: &HandlerKind, property: &str) -> Option<&'static str> {
     let has = |name: &&str| name.eq_ignore_ascii_case(property);
     kind.options.iter().find(|option| option.properties.iter().any(has)).map(|option| option.about)
 }
 
-fn has_option(open: Option<&Handler>, name: &str) -> bool {
+fn has_option(open: Option<&HandlerKind>, name: &str) -> bool {
     open.is_some_and(|kind| option(kind, name).is_some())
 }
 

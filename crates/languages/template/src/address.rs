@@ -2,9 +2,9 @@
 
 use gofmt::url::{escape_where, is_escape_at};
 
-use crate::marked::{Marked, Origin};
+use crate::marked::{MarkedText, Origin};
 
-impl Marked {
+impl MarkedText {
     /// The text as a URL. In values, `/` and existing `%XX` escapes stay. A value at the very beginning supplies the
     /// URL itself and is not changed.
     pub fn to_url(&self) -> String {

@@ -9,7 +9,7 @@ use crate::collections::Collections;
 use crate::error::Error;
 use crate::format;
 use crate::library::{Extension, Library};
-use crate::marked::{Marked, Marker, Origin};
+use crate::marked::{MarkedText, Marker, Origin};
 use crate::template::Limits;
 use crate::value::Value;
 
@@ -385,7 +385,7 @@ impl<'r> State<'r, '_> {
         if let (Some(marker), [command]) = (&mut self.marker, &*pipe.cmds)
             && let [Arg::Str { text, .. }] = &*command.args
         {
-            marker.produced(Marked::new(Origin::Author, text));
+            marker.produced(MarkedText::new(Origin::Author, text));
         }
 
         for name in &pipe.decl {

@@ -8,7 +8,7 @@ use crate::ast::{Action, Arg, Command, Node};
 use crate::function::Function;
 use crate::html::{self, Escaper};
 use crate::number;
-use crate::value::{Element, Encoded, Object, Value};
+use crate::value::{Element, JsonOutcome, Object, Value};
 
 #[derive(Clone, Debug)]
 pub(crate) struct FlatTemplate {
@@ -133,7 +133,7 @@ fn is_html_text(command: &Command) -> bool {
 fn put_json(out: &mut String, data: &dyn Object, html: bool, end: &str) -> bool {
     let encoded = if html { data.json_in_html(out) } else { data.json(out) };
     out.push_str(end);
-    encoded == Encoded::Written
+    encoded == JsonOutcome::Written
 }
 
 #[inline]

@@ -3,7 +3,7 @@
 pub mod in_html;
 
 use crate::number::{self, Sink};
-use crate::value::{Encoded, Object, Slot, Value};
+use crate::value::{JsonOutcome, Object, Slot, Value};
 
 /// Deeper nesting is refused, because data that deep is a loop or an attack.
 const DEPTH_MAX: usize = 64;
@@ -86,9 +86,9 @@ fn put(out: &mut String, value: &Value<'_>, depth: usize) -> Result<(), Unsuppor
 
 fn put_object(out: &mut String, object: &dyn Object, depth: usize) -> Result<(), Unsupported> {
     match object.json(out) {
-        Encoded::Written => Ok(()),
-        Encoded::Impossible(value) => Err(not_a_number(value)),
-        Encoded::FromShape => {
+        JsonOutcome::Written => Ok(()),
+        JsonOutcome::Impossible(value) => Err(not_a_number(value)),
+        JsonOutcome::FromShape => {
             out.push('{');
             let mut first = true;
             put_slots(out, object, object.shape(), depth, &mut first)?;

@@ -59,10 +59,10 @@ pub use collections::Collections;
 pub use error::Error;
 pub use jiff::tz::TimeZone;
 pub use library::{Extension, Library};
-pub use marked::{Marked, Origin};
+pub use marked::{MarkedText, Origin};
 pub use template::{Limits, Template};
 pub use time::Time;
 pub use value::{
-    AnyMap, Content, Element, Encoded, LEVEL, List, MONTH, Map, NamedInt, Object, Slot, Span, TextMap, Value,
-    WEEKDAY,
+    AnyMap, Content, Element, JsonOutcome, LEVEL, List, MONTH, Map, NamedInt, Object, Slot, Span, TextMap,
+    Value, WEEKDAY,
 };

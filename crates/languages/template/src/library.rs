@@ -4,7 +4,7 @@ use crate::ast::Tree;
 use crate::collections::Collections;
 use crate::error::Error;
 use crate::function::Functions;
-use crate::marked::Marked;
+use crate::marked::MarkedText;
 use crate::parse;
 use crate::value::Value;
 
@@ -20,7 +20,7 @@ pub trait Extension {
 
     /// The string that a call has returned, with the origins of its parts. `origins` has those of the string arguments.
     /// `None` if all of it is a value.
-    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[Marked]) -> Option<Marked>;
+    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[MarkedText]) -> Option<MarkedText>;
 
     /// Whether a list or map has this method.
     fn has_method(&self, receiver: &Value<'_>, name: &str) -> bool;

@@ -24,17 +24,16 @@ pub enum Origin {
 
 /// A string and the origin of each of its parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Marked MarkedText"]
-pub struct Marked {
+pub struct MarkedText {
     text: String,
     /// The inserted parts, in order and without overlaps.
     values: Vec<(Range<usize>, Origin)>,
 }
 
-impl Marked {
+impl MarkedText {
     /// A text that consists of one part.
-    pub fn new(origin: Origin, text: &str) -> Marked {
-        let mut marked = Marked::default();
+    pub fn new(origin: Origin, text: &str) -> MarkedText {
+        let mut marked = MarkedText::default();
         marked.push(origin, text);
         marked
     }
@@ -48,7 +47,7 @@ impl Marked {
     }
 
     /// Appends the bytes `range` of another text, with their origins.
-    pub fn push_part(&mut self, other: &Marked, range: Range<usize>) {
+    pub fn push_part(&mut self, other: &MarkedText, range: Range<usize>) {
         let mut start = 0;
         for (origin, text) in other.parts() {
             let clamp = |offset: usize| offset.saturating_sub(start).min(text.len());
@@ -78,8 +77,8 @@ impl Marked {
 
     /// The text as a value for another template, in which the author's parts are [`Origin::Trusted`].
     #[must_use]
-    pub fn to_inserted(&self) -> Marked {
-        let mut inserted = Marked::default();
+    pub fn to_inserted(&self) -> MarkedText {
+        let mut inserted = MarkedText::default();
         for (origin, text) in self.parts() {
             inserted.push(if origin == Origin::Author { Origin::Trusted } else { origin }, text);
         }
@@ -88,13 +87,13 @@ impl Marked {
 
     /// Marks another rendering of the same template, in which values may differ. Returns `None` if `text` lacks a
     /// part that the author wrote.
-    pub fn transfer(&self, text: &str) -> Option<Marked> {
+    pub fn transfer(&self, text: &str) -> Option<MarkedText> {
         if self.text == text {
             return Some(self.clone());
         }
 
         let parts = self.parts();
-        let mut marked = Marked::default();
+        let mut marked = MarkedText::default();
         let mut rest = text;
         let mut after_value = false;
         for (index, (origin, part)) in parts.iter().enumerate() {
@@ -132,28 +131,28 @@ impl Marked {
 #[derive(Default)]
 pub(crate) struct Marker {
     values: Vec<(Range<usize>, Origin)>,
-    known: Vec<Marked>,
+    known: Vec<MarkedText>,
     /// Strings of the data whose origins the caller knows, by their address in memory.
-    given: Vec<(*const str, Marked)>,
+    given: Vec<(*const str, MarkedText)>,
 }
 
 /// Results that are remembered. A loop may produce any number, and the latest ones are those that get printed.
 const KNOWN_MAX: usize = 64;
 
 impl Marker {
-    pub fn new(given: &[(&str, Marked)]) -> Marker {
+    pub fn new(given: &[(&str, MarkedText)]) -> Marker {
         let given = given.iter().filter(|(text, marked)| *text == marked.text);
         let given = given.map(|(text, marked)| (std::ptr::from_ref(*text), marked.clone()));
         Marker { given: given.collect(), ..Marker::default() }
     }
 
-    fn find_given(&self, value: &Value<'_>) -> Option<&Marked> {
+    fn find_given(&self, value: &Value<'_>) -> Option<&MarkedText> {
         let text = value.text()?;
         self.given.iter().find(|(address, _)| std::ptr::eq(*address, text)).map(|(_, marked)| marked)
     }
 
     /// Notes the origin of a result that may be printed later.
-    pub fn produced(&mut self, result: Marked) {
+    pub fn produced(&mut self, result: MarkedText) {
         self.known.retain(|known| known.text != result.text);
         if self.known.len() == KNOWN_MAX {
             self.known.remove(0);
@@ -165,10 +164,10 @@ impl Marker {
     pub fn called(&mut self, function: Function, first: Option<&Arg>, arguments: &[Value<'_>], result: &str) {
         match (function, first) {
             (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => {
-                self.produced(Marked::new(Origin::Author, result))
+                self.produced(MarkedText::new(Origin::Author, result))
             }
-            (Function::Extended("toJson"), _) => self.produced(Marked::new(Origin::Json, result)),
-            (Function::UrlQuery, _) => self.produced(Marked::new(Origin::UrlEncoded, result)),
+            (Function::Extended("toJson"), _) => self.produced(MarkedText::new(Origin::Json, result)),
+            (Function::UrlQuery, _) => self.produced(MarkedText::new(Origin::UrlEncoded, result)),
             (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, arguments, result),
             _ => {}
         }
@@ -186,11 +185,11 @@ impl Marker {
         let origin = |(index, argument): (usize, &Value<'_>)| {
             let text = argument.text().unwrap_or_default();
             match written.get(index) {
-                Some(Arg::Str { .. }) => Marked::new(Origin::Author, text),
-                _ => self.find(text).cloned().unwrap_or_else(|| Marked::new(Origin::Value, text)),
+                Some(Arg::Str { .. }) => MarkedText::new(Origin::Author, text),
+                _ => self.find(text).cloned().unwrap_or_else(|| MarkedText::new(Origin::Value, text)),
             }
         };
-        let origins: Vec<Marked> = arguments.iter().enumerate().map(origin).collect();
+        let origins: Vec<MarkedText> = arguments.iter().enumerate().map(origin).collect();
 
         if matches!(result, Value::List(_) | Value::Map(_)) {
             for argument in origins {
@@ -205,7 +204,7 @@ impl Marker {
 
     /// Notes the result of `printf` with a constant format, whose literal text the author wrote.
     fn formatted(&mut self, format: &str, arguments: &[Value<'_>], result: &str) {
-        let mut pattern = Marked::default();
+        let mut pattern = MarkedText::default();
         let mut rest = format;
         while let Some((literal, verb)) = rest.split_once('%') {
             pattern.push(Origin::Author, literal);
@@ -217,7 +216,7 @@ impl Marker {
 
         pattern.push(Origin::Author, rest);
         let Some(parts) = pattern.transfer(result) else { return };
-        let mut marked = Marked::default();
+        let mut marked = MarkedText::default();
         for (origin, text) in parts.parts() {
             let argument = arguments.iter().find(|argument| argument.text() == Some(text));
             let given = argument.and_then(|argument| self.find_given(argument));
@@ -233,7 +232,7 @@ impl Marker {
         self.produced(marked);
     }
 
-    fn find(&self, text: &str) -> Option<&Marked> {
+    fn find(&self, text: &str) -> Option<&MarkedText> {
         self.known.iter().find(|known| known.text == text)
     }
 
@@ -249,7 +248,7 @@ impl Marker {
         self.values.extend(moved);
     }
 
-    pub fn finish(self, text: String) -> Marked {
-        Marked { text, values: self.values }
+    pub fn finish(self, text: String) -> MarkedText {
+        MarkedText { text, values: self.values }
     }
 }

@@ -10,7 +10,7 @@ use crate::flat::FlatTemplate;
 use crate::function::Functions;
 use crate::html;
 use crate::library::Library;
-use crate::marked::{Marked, Marker};
+use crate::marked::{MarkedText, Marker};
 use crate::parse;
 use crate::value::{Object, Value};
 
@@ -169,7 +169,7 @@ impl Template {
     ///
     /// # Errors
     /// [`Error::Execute`] or [`Error::Limit`].
-    pub fn render_marked(&self, data: &dyn Object) -> Result<Marked, Error> {
+    pub fn render_marked(&self, data: &dyn Object) -> Result<MarkedText, Error> {
         self.render_marked_with(data, &[])
     }
 
@@ -178,7 +178,11 @@ impl Template {
     ///
     /// # Errors
     /// [`Error::Execute`] or [`Error::Limit`].
-    pub fn render_marked_with(&self, data: &dyn Object, given: &[(&str, Marked)]) -> Result<Marked, Error> {
+    pub fn render_marked_with(
+        &self,
+        data: &dyn Object,
+        given: &[(&str, MarkedText)],
+    ) -> Result<MarkedText, Error> {
         let mut text = String::new();
         let mut marker = Marker::new(given);
         self.run(Value::Object(data), &mut text, Some(&mut marker))?;

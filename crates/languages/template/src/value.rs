@@ -70,8 +70,7 @@ pub struct NamedInt {
     /// The value of the first entry in `names`.
     pub first: i64,
     /// The names of consecutive values from `first` on.
-    #[deprecated = "RENAME texts names"]
-    pub texts: &'static [&'static str],
+    pub names: &'static [&'static str],
     /// The name of every other value.
     pub unknown: &'static str,
     /// JSON shows the text, because the type has `MarshalText`, instead of the number.
@@ -81,14 +80,14 @@ pub struct NamedInt {
 impl NamedInt {
     pub fn text(&self, value: i64) -> &'static str {
         let index = value.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
-        index.and_then(|index| self.texts.get(index).copied()).unwrap_or(self.unknown)
+        index.and_then(|index| self.names.get(index).copied()).unwrap_or(self.unknown)
     }
 }
 
 pub static MONTH: NamedInt = NamedInt {
     type_name: "time.Month",
     first: 1,
-    texts: &crate::layout::MONTHS,
+    names: &crate::layout::MONTHS,
     unknown: "%!Month",
     json_text: false,
 };
@@ -96,7 +95,7 @@ pub static MONTH: NamedInt = NamedInt {
 pub static WEEKDAY: NamedInt = NamedInt {
     type_name: "time.Weekday",
     first: 0,
-    texts: &crate::layout::WEEKDAYS,
+    names: &crate::layout::WEEKDAYS,
     unknown: "%!Weekday",
     json_text: false,
 };
@@ -106,7 +105,7 @@ pub static WEEKDAY: NamedInt = NamedInt {
 pub static LEVEL: NamedInt = NamedInt {
     type_name: "alert.Level",
     first: 0,
-    texts: &["OK", "INFO", "WARNING", "CRITICAL"],
+    names: &["OK", "INFO", "WARNING", "CRITICAL"],
     unknown: "unknown",
     json_text: true,
 };
@@ -154,8 +153,7 @@ pub trait Map {
 
 /// The result of [`Object::json`].
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[deprecated = "RENAME Encoded JsonOutcome"]
-pub enum Encoded {
+pub enum JsonOutcome {
     /// The object appended its JSON.
     Written,
     /// The object has no custom JSON encoding, so it is encoded by its [`Object::shape`].
@@ -204,14 +202,14 @@ pub trait Object {
         &[]
     }
     /// Appends the JSON as Go's encoder writes it, if the object has a custom encoding.
-    fn json(&self, _out: &mut String) -> Encoded {
-        Encoded::FromShape
+    fn json(&self, _out: &mut String) -> JsonOutcome {
+        JsonOutcome::FromShape
     }
     /// Appends the output of `{{ json . }}` in HTML text without its newline: the JSON, escaped
     /// (see [`crate::json::in_html`]). Objects that many templates show as a whole can write this
     /// faster than the generic encoder. The bytes must be the same.
-    fn json_in_html(&self, _out: &mut String) -> Encoded {
-        Encoded::FromShape
+    fn json_in_html(&self, _out: &mut String) -> JsonOutcome {
+        JsonOutcome::FromShape
     }
 }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use proptest::prelude::*;
-use template::{AnyMap, Encoded, Object, Slot, TextMap, Time, Value, json};
+use template::{AnyMap, JsonOutcome, Object, Slot, TextMap, Time, Value, json};
 
 #[derive(Clone, Debug)]
 enum Datum {
@@ -62,10 +62,10 @@ const SHAPE: &[Slot] =
     &[Slot::Field("Name"), Slot::Field("One"), Slot::Field("Tags"), Slot::Field("Fields"), Slot::Field("At")];
 
 impl Event<'_> {
-    fn encode(&self, out: &mut String) -> Encoded {
+    fn encode(&self, out: &mut String) -> JsonOutcome {
         let finite = !matches!(self.scalar, Datum::Float(number) if !number.is_finite());
         if !self.own_json || !finite {
-            return Encoded::FromShape;
+            return JsonOutcome::FromShape;
         }
 
         let start = out.len();
@@ -80,12 +80,12 @@ impl Event<'_> {
             out.push(':');
             if json::encode(out, &self.field(name).unwrap_or(Value::Nil)).is_err() {
                 out.truncate(start);
-                return Encoded::FromShape;
+                return JsonOutcome::FromShape;
             }
         }
 
         out.push('}');
-        Encoded::Written
+        JsonOutcome::Written
     }
 }
 
@@ -109,14 +109,14 @@ impl Object for Event<'_> {
         SHAPE
     }
 
-    fn json(&self, out: &mut String) -> Encoded {
+    fn json(&self, out: &mut String) -> JsonOutcome {
         self.encode(out)
     }
 
-    fn json_in_html(&self, out: &mut String) -> Encoded {
+    fn json_in_html(&self, out: &mut String) -> JsonOutcome {
         let mut plain = String::new();
         let encoded = self.encode(&mut plain);
-        if encoded == Encoded::Written {
+        if encoded == JsonOutcome::Written {
             for c in plain.chars() {
                 match c {
                     '"' => out.push_str("&#34;"),

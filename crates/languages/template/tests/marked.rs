@@ -1,6 +1,6 @@
 //! The origins of rendered text, escaping for URLs and MQTT topics, and local times.
 
-use template::{Marked, Object, Origin, Template, TimeZone, Value};
+use template::{MarkedText, Object, Origin, Template, TimeZone, Value};
 
 struct Data<'a> {
     value: &'a str,
@@ -26,13 +26,13 @@ impl Object for Data<'_> {
     }
 }
 
-fn marked(source: &str, value: &str) -> Marked {
+fn marked(source: &str, value: &str) -> MarkedText {
     let template = Template::text(source, "t").expect("a valid template");
     template.render_marked(&Data { value, zone: None }).expect("it renders")
 }
 
 /// Values stand in guillemets.
-fn shown(marked: &Marked) -> String {
+fn shown(marked: &MarkedText) -> String {
     let parts = marked.parts().into_iter();
     parts
         .map(|(origin, text)| if origin == Origin::Author { text.into() } else { format!("«{text}»") })

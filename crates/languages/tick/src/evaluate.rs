@@ -37,8 +37,7 @@ pub struct VarInfo {
 
 /// The result of an evaluation, apart from its effects on the host.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[deprecated = "RENAME Evaluated ScriptInfo"]
-pub struct Evaluated {
+pub struct ScriptInfo {
     /// The variables that callers can supply, by name.
     pub vars: BTreeMap<String, VarInfo>,
     /// The (database, retention policy) pairs of `dbrp` statements.
@@ -55,7 +54,7 @@ pub fn evaluate(
     host: &mut dyn Host,
     supplied: &BTreeMap<String, Value>,
     mode: Mode,
-) -> Result<Evaluated, Diagnostic> {
+) -> Result<ScriptInfo, Diagnostic> {
     let mut scope = Scope::new();
     for name in ["stream", "batch"] {
         if let Some(root) = host.root(name) {
@@ -85,7 +84,7 @@ pub fn evaluate(
         }
     }
 
-    Ok(Evaluated { vars: evaluator.vars, dbrps: dbrps(program) })
+    Ok(ScriptInfo { vars: evaluator.vars, dbrps: dbrps(program) })
 }
 
 struct Evaluator<'a> {

@@ -28,7 +28,7 @@ mod token;
 mod value;
 
 pub use diagnostic::{Diagnostic, Kind};
-pub use evaluate::{Evaluated, Mode, VarInfo, evaluate};
+pub use evaluate::{Mode, ScriptInfo, VarInfo, evaluate};
 pub use format::{format, format_expr};
 pub use go::float_to_int;
 pub use gofmt::{quote, quote_char};
@@ -36,7 +36,7 @@ pub use host::{Arg, Host};
 pub use lex::tokens;
 pub use limits::{MAX_HEIGHT, MAX_NESTING, MAX_PATTERN_COST, MAX_SCRIPT_BYTES, MAX_TOKENS};
 pub use parse::{parse, parse_lambda, parse_lambda_within};
-pub use program::{Declared, TaskType, dbrps, declared_vars, task_type};
+pub use program::{TaskType, VarDeclaration, dbrps, declared_vars, task_type};
 pub use source::{Position, position};
 pub use suggest::did_you_mean;
 pub use token::{Token, TokenKind};

@@ -26,8 +26,7 @@ impl TaskType {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-#[deprecated = "RENAME Declared VarDeclaration"]
-pub struct Declared<'a> {
+pub struct VarDeclaration<'a> {
     pub name: &'a Ident,
     /// The type, if it can be determined without evaluation. `Invalid` for an unknown type name.
     pub value_type: Option<ValueType>,
@@ -38,17 +37,20 @@ pub struct Declared<'a> {
 }
 
 /// The variables that a script declares, in order. This includes declarations that hold a node.
-pub fn declared_vars(program: &Program) -> Vec<Declared<'_>> {
+pub fn declared_vars(program: &Program) -> Vec<VarDeclaration<'_>> {
     let declared = program.statements.iter().filter_map(|statement| {
         let description = comment::text(statement.comment.as_ref());
         match &statement.kind {
-            StatementKind::Declaration { name, value } => {
-                Some(Declared { name, value_type: static_type(value), default: Some(value), description })
-            }
+            StatementKind::Declaration { name, value } => Some(VarDeclaration {
+                name,
+                value_type: static_type(value),
+                default: Some(value),
+                description,
+            }),
             StatementKind::TypeDeclaration { name, type_name } => {
                 let value_type = ValueType::from_declared_name(&type_name.name);
                 let value_type = Some(value_type.unwrap_or(ValueType::Invalid));
-                Some(Declared { name, value_type, default: None, description })
+                Some(VarDeclaration { name, value_type, default: None, description })
             }
             StatementKind::Dbrp { .. } | StatementKind::Expression(_) => None,
         }

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::Recorder;
-use tick::{Diagnostic, Evaluated, Mode, Value, evaluate, format, format_expr, parse, parse_lambda};
+use tick::{Diagnostic, Mode, ScriptInfo, Value, evaluate, format, format_expr, parse, parse_lambda};
 
 struct Block {
     language: String,
@@ -52,7 +52,7 @@ struct Case {
 }
 
 impl Case {
-    fn evaluate(&self) -> Result<(Evaluated, Recorder), Diagnostic> {
+    fn evaluate(&self) -> Result<(ScriptInfo, Recorder), Diagnostic> {
         let mut host = Recorder::default();
         let mode = if self.is_template { Mode::Template } else { Mode::Task };
         let evaluated = evaluate(&parse(&self.script)?, &mut host, &self.supplied, mode)?;

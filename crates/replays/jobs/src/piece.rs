@@ -142,7 +142,7 @@ struct PieceReader {
     place: (u32, u32),
     since: Time,
     directory: Arc<Mutex<Directory>>,
-    taken: shard::taken::Taken,
+    taken: shard::taken::LastWrites,
     points: Vec<PastPoint>,
     /// Bytes of their lines.
     bytes: usize,
@@ -167,7 +167,7 @@ impl PieceReader {
 
         let link = Header::read(&proposal.bytes)?.chain;
         let follows = match chain {
-            Some(chain) => chain.take(link),
+            Some(chain) => chain.advance(link),
             None => chain.replace(link).is_none(),
         };
 

@@ -84,14 +84,13 @@ impl Job {
 pub struct Registry(Mutex<BTreeMap<Name, Arc<Job>>>);
 
 /// Removes the job from its registry on drop.
-#[deprecated = "RENAME Running JobGuard"]
-pub struct Running {
+pub struct JobGuard {
     pub job: Arc<Job>,
     id: Name,
     registry: Arc<Registry>,
 }
 
-impl Drop for Running {
+impl Drop for JobGuard {
     fn drop(&mut self) {
         self.registry.0.lock().remove(&self.id);
         self.job.ended.send_replace(true);
@@ -100,7 +99,7 @@ impl Drop for Running {
 
 impl Registry {
     /// `what` names the jobs, for the error if too many run.
-    pub fn begin(self: &Arc<Self>, id: &str, what: &str) -> Result<Running, TaskError> {
+    pub fn begin(self: &Arc<Self>, id: &str, what: &str) -> Result<JobGuard, TaskError> {
         let mut jobs = self.0.lock();
         if jobs.contains_key(id) {
             return Err(TaskError::Invalid(format!("{id} is already in progress")));
@@ -115,7 +114,7 @@ impl Registry {
         let id: Name = id.into();
         let job: Arc<Job> = Arc::default();
         jobs.insert(id.clone(), job.clone());
-        Ok(Running { job, id, registry: self.clone() })
+        Ok(JobGuard { job, id, registry: self.clone() })
     }
 
     pub fn get(&self, id: &str) -> Option<Arc<Job>> {

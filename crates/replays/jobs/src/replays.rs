@@ -12,7 +12,7 @@ use crate::Jobs;
 use crate::messages::{Order, ReplayedTask};
 use crate::recordings::queries::{Queries, check_query};
 use crate::recordings::{PROGRESS_TIMEOUT, file_failure, new_id, task_kind, unavailable};
-use crate::registry::{Job, Progress, Running};
+use crate::registry::{Job, JobGuard, Progress};
 use crate::requests::{NewReplay, ReplayData};
 use alerting::Alerting;
 use catalog::{Command, Dbrp, JobEnd, JobStatus, Recording, Replay, TaskKind};
@@ -24,7 +24,7 @@ use model::Name;
 use offline::plots::Plots;
 use pipeline::Shard;
 use pipeline::nodes::query::Query;
-use pipeline::task::{Restored, Task};
+use pipeline::task::{RestoredLevels, Task};
 use recording::{Kind, QueryReader, RecordingDirectory, StreamReader};
 use replay::{Player, Recorder, Times, play_batches, play_stream};
 use shard::definition::{Definition, compile_script};
@@ -156,8 +156,10 @@ impl Jobs {
         })?;
         let Some(ReplayedTask { definition, figures }) = reply.replayed else { return Ok(None) };
         let definition = Definition::decode(&definition).map_err(TaskError::Unavailable)?;
-        let built =
-            self.engine.compile(|| self.engine.host.recovery.tasks.build_alone(&definition, replay)).await;
+        let built = self
+            .engine
+            .compile(|| self.engine.host.recovery.tasks.build_unsharded(&definition, replay))
+            .await;
         Ok(Some(TaskView::of_replay(self.engine.stored_task(task)?, built?, figures)))
     }
 
@@ -294,7 +296,7 @@ impl Jobs {
         topics
     }
 
-    async fn play(self: Arc<Self>, new: NewReplay, prepared: PreparedReplay, running: Running) {
+    async fn play(self: Arc<Self>, new: NewReplay, prepared: PreparedReplay, running: JobGuard) {
         let id = Name::from(new.id.as_str());
         let played = tokio::select! {
             played = self.clone().play_data(new, prepared, running.job.clone()) => played,
@@ -357,7 +359,7 @@ impl Jobs {
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::system(), Some(shard::recovery::stopwatch))
             .with_memory(options.task_memory_in(1))
             .with_budget(options.memory_budget.clone());
-        shard.start(task.clone(), Arc::default(), Restored::default());
+        shard.start(task.clone(), Arc::default(), RestoredLevels::default());
         shard
     }
 }

@@ -5,7 +5,7 @@ use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use timeline::{Compared, Difference, Plot};
+use timeline::{AlertComparison, Difference, Plot};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ReplayData {
@@ -59,7 +59,7 @@ pub struct Comparison {
     /// The number of alerts with each difference.
     pub counts: BTreeMap<Difference, usize>,
     /// Alerts that differ come first. The list may be truncated.
-    pub alerts: Vec<Compared>,
+    pub alerts: Vec<AlertComparison>,
     /// A remark on the data, such as that it covers less time than requested.
     pub remark: String,
     /// The values of the changed script. They are not sent, so a recording on another member has none.

@@ -158,7 +158,7 @@ async fn an_endless_response_fails_its_run_and_no_other() {
         let dir = tempfile::tempdir().expect("a directory");
         let with_memory = |options: &mut Options| {
             with(&influxdb.url, None)(options);
-            options.influx.answers = MemoryBudget::new(memory);
+            options.influx.response_budget = MemoryBudget::new(memory);
         };
         let member = Member::open_with(dir.path(), with_memory).await;
         let new = NewFluxTask { active: false, ..task("every: 1h", "x()") };

@@ -1,7 +1,7 @@
 //! User-defined functions. A run starts its own agents, as a server does.
 
 use config::{Config, Environment, Search};
-use pipeline::node::{Answer, Call};
+use pipeline::node::{Call, NodeResponse};
 use pipeline::nodes::udf::data::Functions;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,11 +11,10 @@ use tokio::runtime::{Builder, Runtime};
 use udf::{Function, ReplayAgents};
 
 /// By the name that scripts use.
-#[deprecated = "RENAME Configured FunctionConfigs"]
-pub type Configured = BTreeMap<String, Function>;
+pub type FunctionConfigs = BTreeMap<String, Function>;
 
 /// Reads the functions of a `kapacitor.conf`.
-pub fn functions(path: &Path) -> Result<Configured, String> {
+pub fn functions(path: &Path) -> Result<FunctionConfigs, String> {
     // A server's directories do not matter here, so the file need not name them.
     let environment = Environment::default();
     let home = Some(Path::new("/"));
@@ -32,7 +31,7 @@ fn runtime() -> Result<Runtime, String> {
 }
 
 /// Fetches the descriptions of the agents that a script uses.
-pub(crate) fn describe(configured: &Configured, script: &str) -> Functions {
+pub(crate) fn describe(configured: &FunctionConfigs, script: &str) -> Functions {
     let used = configured.iter().filter(|(name, _)| script.contains(&format!("@{name}")));
     let info =
         |function: &Function| runtime()?.block_on(udf::info(function)).map_err(|error| error.to_string());
@@ -42,14 +41,14 @@ pub(crate) fn describe(configured: &Configured, script: &str) -> Functions {
 /// The agents of a run. They are killed when this is dropped.
 #[derive(Default)]
 pub struct Agents {
-    configured: Arc<Configured>,
+    configured: Arc<FunctionConfigs>,
     sessions: ReplayAgents,
     /// `None` if the script has no functions.
     runtime: Option<Runtime>,
 }
 
 impl Agents {
-    pub fn new(configured: Arc<Configured>) -> Result<Agents, String> {
+    pub fn new(configured: Arc<FunctionConfigs>) -> Result<Agents, String> {
         let runtime = if configured.is_empty() { None } else { Some(runtime()?) };
         Ok(Agents { configured, runtime, ..Agents::default() })
     }
@@ -59,12 +58,12 @@ impl Agents {
     }
 
     /// Waits for the agents' responses, but not beyond `deadline`.
-    pub fn responses(&mut self, input_max: usize, deadline: Option<Instant>) -> Vec<Answer> {
-        let responses = self.sessions.answers(input_max);
+    pub fn responses(&mut self, input_max: usize, deadline: Option<Instant>) -> Vec<NodeResponse> {
+        let responses = self.sessions.responses(input_max);
         wait(self.runtime.as_ref(), responses, deadline).unwrap_or_default()
     }
 
-    pub fn end(&mut self, node: &str, deadline: Option<Instant>) -> Option<Answer> {
+    pub fn end(&mut self, node: &str, deadline: Option<Instant>) -> Option<NodeResponse> {
         wait(self.runtime.as_ref(), self.sessions.end(node), deadline).flatten()
     }
 }

@@ -22,14 +22,14 @@ mod task_file;
 mod what_if;
 mod world;
 
-pub use agents::{Configured, functions};
+pub use agents::{FunctionConfigs, functions};
 pub use fact::Fact;
 pub use past::Past;
 pub use run::{Places, Run, Setup, failures, points};
-pub use script::{Prepared, Script, ScriptError, Watched};
+pub use script::{PreparedTask, Script, ScriptError, WatchList};
 pub use table::Columns;
 pub use what_if::{Data, what_if};
-pub use world::{Happened, Listener, Sink, What};
+pub use world::{Listener, Observation, Sink, TaskOutput};
 
 /// Why a run ends early.
 #[derive(Debug, thiserror::Error)]
@@ -43,8 +43,7 @@ pub enum Error {
     #[error("{0}")]
     Line(String),
     #[error(transparent)]
-    #[deprecated = "RENAME Mistake TestFile"]
-    Mistake(#[from] suite::TestFileError),
+    TestFile(#[from] suite::TestFileError),
     #[error(transparent)]
     Replay(#[from] replay::Error),
 }

@@ -6,7 +6,7 @@ use model::{Name, Time};
 use pipeline::Task;
 use pipeline::lines;
 use pipeline::node::Influx;
-use pipeline::nodes::query::response::{Recorded, Series};
+use pipeline::nodes::query::response::{RecordedBatch, Series};
 use recording::StreamWriter;
 use replay::past;
 use std::collections::BTreeSet;
@@ -103,7 +103,7 @@ impl Past {
             let definition = &task.queries[query].1;
             for series in runtime.block_on(fetch(&cluster, &definition.question(time)))? {
                 let last = series.times.iter().max().copied();
-                player.batch(query, &Recorded { time: definition.batch_time(time, last), series })?;
+                player.batch(query, &RecordedBatch { time: definition.batch_time(time, last), series })?;
             }
         }
         Ok(())
@@ -111,7 +111,7 @@ impl Past {
 }
 
 async fn fetch(cluster: &Cluster, what: &Influx) -> Result<Vec<Series>, Error> {
-    past::fetch_series(|| past::ask(cluster, what)).await.map_err(Error::Data)
+    past::fetch_series(|| past::send_query(cluster, what)).await.map_err(Error::Data)
 }
 
 fn select_all((db, rp, name): &Selection, from: Time, to: Time) -> String {

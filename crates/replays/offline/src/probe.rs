@@ -1,10 +1,10 @@
 //! A node that watches another one. Scripts cannot name it: it is added to the graph before the task is built.
 
 use crate::Fact;
-use crate::world::{Happened, Outbox, What};
+use crate::world::{Observation, Outbox, TaskOutput};
 use model::{Name, Rows, Time, Value};
 use parking_lot::Mutex;
-use pipeline::args::Refused;
+use pipeline::args::ArgumentError;
 use pipeline::edge::Message;
 use pipeline::graph::{Graph, GraphNode};
 use pipeline::node::{AnyNode, Build, Cx, Definition, Kind, Node};
@@ -20,7 +20,7 @@ static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |_| Err(Refused::Here("no script can watch a node".to_owned())),
+    create: |_| Err(ArgumentError::Here("no script can watch a node".to_owned())),
     properties: &[],
     counters: &[],
 };
@@ -108,7 +108,11 @@ impl Probe {
             let tags = rows.tags.get(row, cx.series);
             if let Some(outbox) = &self.outbox {
                 let fact = Fact::point(rows.name(row), tags, rows.values(row), time);
-                outbox.lock().push(Happened { time, node: self.node.clone(), what: What::Result(fact) });
+                outbox.lock().push(Observation {
+                    time,
+                    node: self.node.clone(),
+                    what: TaskOutput::Result(fact),
+                });
             }
 
             if let Some(summary) = &self.summary {

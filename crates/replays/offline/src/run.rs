@@ -6,7 +6,7 @@ use crate::input::{Progress, Source, chunks};
 use crate::notation::Clock;
 use crate::table::{self, Columns, Defaults};
 use crate::world::{Sink, Watch};
-use crate::{Error, Prepared};
+use crate::{Error, PreparedTask};
 use alert_types::HandlerSpec;
 use alerting::Alerting;
 use jiff::tz::TimeZone;
@@ -14,7 +14,7 @@ use line::Precision;
 use model::{Name, Time};
 use pipeline::nodes::sideload::{self as nodes, Content, Sideload};
 use pipeline::reasons::Reason;
-use pipeline::task::Restored;
+use pipeline::task::RestoredLevels;
 use pipeline::{Shard, Task};
 use replay::{LinePlayer, Player, Recorder, Times, play_batches, play_stream};
 use std::collections::BTreeSet;
@@ -40,10 +40,12 @@ pub enum Places {
     /// The directory that the script names.
     #[default]
     Source,
-    #[deprecated = "RENAME Folder Directory"]
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// An object of places with values, and how they were written.
-    Given { values: serde_json::Value, spelling: serde_json::Value },
+    Given {
+        values: serde_json::Value,
+        spelling: serde_json::Value,
+    },
 }
 
 #[derive(Clone)]
@@ -92,10 +94,10 @@ pub struct Run<'s> {
 
 impl<'s> Run<'s> {
     /// `text` is the script of the task.
-    pub fn new(prepared: &Prepared, text: &str, setup: &Setup, sink: Sink<'s>) -> Result<Run<'s>, Error> {
+    pub fn new(prepared: &PreparedTask, text: &str, setup: &Setup, sink: Sink<'s>) -> Result<Run<'s>, Error> {
         let task = prepared.task.clone();
         let mut shard = Shard::new(0, 1, setup.zone.clone(), None);
-        shard.start(task.clone(), Arc::default(), Restored::default());
+        shard.start(task.clone(), Arc::default(), RestoredLevels::default());
         for sideload in &task.sideloads {
             let content =
                 content(sideload, &setup.places, prepared.tables.as_deref()).map_err(Error::Data)?;
@@ -229,8 +231,7 @@ impl<'s> Run<'s> {
 
     /// Warns if the data are probably not what was meant: the script reads none of them, their times have another unit,
     /// or they have another encoding.
-    #[deprecated = "RENAME doubt input_warning"]
-    pub fn doubt(&self, precision: Precision) -> Option<String> {
+    pub fn input_warning(&self, precision: Precision) -> Option<String> {
         let task = self.player.task();
         if !task.queries.is_empty() {
             return None;
@@ -257,8 +258,8 @@ impl<'s> Run<'s> {
 fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Content, String> {
     let directory = match (places, &node.source) {
         (Places::Given { values, spelling }, _) => return sideload::inline(values, spelling, node),
-        (Places::Folder(directory), _) => directory.as_path(),
-        (Places::Source, nodes::Source::Folder(directory)) => Path::new(directory),
+        (Places::Directory(directory), _) => directory.as_path(),
+        (Places::Source, nodes::Source::Directory(directory)) => Path::new(directory),
         (Places::Source, nodes::Source::Table(name)) => {
             let rows = tables.map(|tables| crate::task_file::table(tables, name)).transpose()?.flatten();
             return rows.map_or(Ok(Content::default()), |rows| {
@@ -272,7 +273,7 @@ fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Co
             ));
         }
     };
-    sideload::folder(directory, node).map_err(|why| format!("{}: {why}", node.node))
+    sideload::directory(directory, node).map_err(|why| format!("{}: {why}", node.node))
 }
 
 /// The topics of the run, with the handlers of the script and those of the setup.

@@ -1,12 +1,12 @@
 //! Scripts: read, given their variables, and compiled as a server does.
 
-use crate::agents::{self, Configured};
+use crate::agents::{self, FunctionConfigs};
 use crate::probe::{OutputSummary, Probe, attach};
 use crate::world::Outbox;
 use catalog::{Var, VarKind};
 use model::Name;
 use parking_lot::Mutex;
-use pipeline::compile::{Compiled, compile_with};
+use pipeline::compile::{CompiledScript, compile_with};
 use pipeline::graph::Graph;
 use pipeline::nodes::deadman;
 use pipeline::nodes::http_post::{Endpoint, HttpPost};
@@ -54,7 +54,7 @@ pub struct Script {
     /// Databases and retention policies, if the script does not name them.
     pub dbrps: Vec<(String, String)>,
     /// The user-defined functions that it may use.
-    pub functions: Arc<Configured>,
+    pub functions: Arc<FunctionConfigs>,
 }
 
 /// A script that cannot run.
@@ -72,8 +72,7 @@ pub struct ScriptError {
 
 /// The nodes whose output is reported to the listener.
 #[derive(Clone, Debug, Default)]
-#[deprecated = "RENAME Watched WatchList"]
-pub struct Watched {
+pub struct WatchList {
     /// Names with their number, or without if there is only one of the kind.
     pub nodes: Vec<String>,
     /// The last node of each chain, unless its side effects are already reported.
@@ -83,10 +82,9 @@ pub struct Watched {
 }
 
 /// A task that is ready to run once.
-#[deprecated = "RENAME Prepared PreparedTask"]
-pub struct Prepared {
+pub struct PreparedTask {
     pub task: Arc<Task>,
-    pub(crate) functions: Arc<Configured>,
+    pub(crate) functions: Arc<FunctionConfigs>,
     pub(crate) tables: Option<PathBuf>,
     pub(crate) outbox: Outbox,
     /// Output of the nodes, by their index.
@@ -163,7 +161,7 @@ impl Script {
     }
 
     /// Compiles the script and attaches probes to the watched nodes.
-    pub fn prepare(&self, watched: &Watched) -> Result<Prepared, ScriptError> {
+    pub fn prepare(&self, watched: &WatchList) -> Result<PreparedTask, ScriptError> {
         let program = tick::parse(&self.text).map_err(|diagnostic| self.error(diagnostic))?;
         let task_type = tick::task_type(&program).map_err(|diagnostic| self.error(diagnostic))?;
         let mut graph = self.compile(&program, task_type)?.graph;
@@ -186,7 +184,7 @@ impl Script {
 
         let dbrps = self.places().iter().map(|(db, rp)| (db.as_str().into(), rp.as_str().into())).collect();
         let task = Task::build(self.id(), dbrps, graph, &server, 1).map_err(|why| self.refused(why))?;
-        Ok(Prepared {
+        Ok(PreparedTask {
             task: Arc::new(task),
             functions: self.functions.clone(),
             tables: self.tables.clone(),
@@ -195,7 +193,7 @@ impl Script {
         })
     }
 
-    fn compile(&self, program: &Program, task_type: TaskType) -> Result<Compiled, ScriptError> {
+    fn compile(&self, program: &Program, task_type: TaskType) -> Result<CompiledScript, ScriptError> {
         let vars = values(program, &self.vars).map_err(|why| self.refused(why))?;
         let settings = deadman::Settings::default();
         let handlers = handler::inline_kinds();
@@ -210,7 +208,7 @@ impl Script {
         })
     }
 
-    fn reported(&self, graph: &Graph, watched: &Watched) -> Result<BTreeSet<usize>, ScriptError> {
+    fn reported(&self, graph: &Graph, watched: &WatchList) -> Result<BTreeSet<usize>, ScriptError> {
         let is_leaf = |node: &usize| {
             let node = &graph.nodes[*node];
             node.children.is_empty() && !SIDE_EFFECT_NODES.contains(&node.kind.name)
@@ -259,7 +257,7 @@ fn server(graph: &Graph) -> Server {
 
     let sources = graph.nodes.iter().filter_map(|node| {
         let definition: &dyn std::any::Any = &*node.definition;
-        let source = &definition.downcast_ref::<sideload::Definer>()?.source;
+        let source = &definition.downcast_ref::<sideload::SideloadDefinition>()?.source;
         // A source that is not a URL names an endpoint.
         let endpoint = Endpoint { url: "http://endpoint/".to_owned(), ..Endpoint::default() };
         (!source.contains(':')).then(|| (source.clone(), endpoint))
@@ -319,10 +317,10 @@ mod tests {
     const TEXT: &str = "var limit = 90.0\nvar by = ['host']\nvar rule lambda\n
         stream|from().measurement('cpu').groupBy(by)|where(rule)|alert().crit(lambda: \"usage\" > limit)";
 
-    fn prepare(vars: Json) -> Result<Prepared, String> {
+    fn prepare(vars: Json) -> Result<PreparedTask, String> {
         let vars = serde_json::from_value(vars).expect("an object");
         let script = Script { path: "a/cpu.tick".into(), text: TEXT.into(), vars, ..Script::default() };
-        script.prepare(&Watched::default()).map_err(|error| error.to_string())
+        script.prepare(&WatchList::default()).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Reads the file that defines a task from a template, with the template and the tables next to it in a load directory.
 
-use crate::{Script, Watched, library, rows};
+use crate::{Script, WatchList, library, rows};
 use config::load_dir::File;
 use files::Document;
 use serde_json::Value;
@@ -65,7 +65,7 @@ impl Script {
         let undeclared = catalog::vars::undeclared(&self.text, self.vars.keys());
         // User-defined functions are unknown here.
         let is_checked = undeclared.is_empty() && !self.text.contains('@');
-        let error = is_checked.then(|| self.prepare(&Watched::default()).err()).flatten();
+        let error = is_checked.then(|| self.prepare(&WatchList::default()).err()).flatten();
         undeclared.into_iter().chain(error.map(|error| error.to_string())).collect()
     }
 }

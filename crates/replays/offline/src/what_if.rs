@@ -1,7 +1,7 @@
 //! Runs two versions of a script over the same data.
 
 use crate::input::Source;
-use crate::{Columns, Error, Happened, Past, Prepared, Run, Script, Setup, Watched, What};
+use crate::{Columns, Error, Observation, Past, PreparedTask, Run, Script, Setup, TaskOutput, WatchList};
 use line::Precision;
 use std::path::PathBuf;
 use timeline::Timeline;
@@ -19,7 +19,7 @@ pub fn what_if(
     data: &Data,
     setup: &Setup,
 ) -> Result<([Timeline; 2], Option<String>), Error> {
-    let prepared = [old.prepare(&Watched::default())?, new.prepare(&Watched::default())?];
+    let prepared = [old.prepare(&WatchList::default())?, new.prepare(&WatchList::default())?];
     let directory =
         tempfile::tempdir().map_err(|error| Error::Data(format!("no temporary directory: {error}")))?;
     let recorded;
@@ -39,10 +39,10 @@ pub fn what_if(
         }
     };
 
-    let play = |prepared: &Prepared, script: &Script| -> Result<(Timeline, Option<String>), Error> {
+    let play = |prepared: &PreparedTask, script: &Script| -> Result<(Timeline, Option<String>), Error> {
         let mut timeline = Timeline::default();
-        let sink = Box::new(|happened: Happened| {
-            if let What::Event(event) = &happened.what {
+        let sink = Box::new(|happened: Observation| {
+            if let TaskOutput::Event(event) = &happened.what {
                 timeline.add(event);
             }
             true
@@ -59,7 +59,7 @@ pub fn what_if(
             }
         }
 
-        let warning = run.doubt(precision).map(|why| format!("{}: {why}", script.path));
+        let warning = run.input_warning(precision).map(|why| format!("{}: {why}", script.path));
         run.finish()?;
         Ok((timeline, warning))
     };

@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use line::Precision;
 use model::{Event, Name, Time};
 use parking_lot::Mutex;
-use pipeline::node::{Answer, Call, Influx, Log, Request, Write};
+use pipeline::node::{Call, Influx, Log, NodeResponse, Request, Write};
 use pipeline::nodes::autoscale::Resource;
 use replay::World;
 use std::io::Read;
@@ -19,16 +19,14 @@ use std::time::{Duration, Instant};
 
 /// Something that a task has done.
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME Happened Observation"]
-pub struct Happened {
+pub struct Observation {
     pub time: Time,
     pub node: Name,
-    pub what: What,
+    pub what: TaskOutput,
 }
 
 #[derive(Clone, Debug)]
-#[deprecated = "RENAME What TaskOutput"]
-pub enum What {
+pub enum TaskOutput {
     /// An alert event. Those that another alert inhibits are left out.
     Event(Arc<Event>),
     /// A handler is notified of an event.
@@ -55,19 +53,19 @@ pub enum What {
 }
 
 /// The observations since the clock last moved.
-pub type Outbox = Arc<Mutex<Vec<Happened>>>;
+pub type Outbox = Arc<Mutex<Vec<Observation>>>;
 
 /// Receives the observations of a run.
 pub trait Listener {
     /// Called in the order of time, as far as things happen in that order. Returns false to end the run.
-    fn happened(&mut self, observation: Happened) -> bool;
+    fn happened(&mut self, observation: Observation) -> bool;
 
     /// The run has worked on the same input for a long time, and has reached `clock`.
     fn busy(&mut self, _clock: Time) {}
 }
 
-impl<F: FnMut(Happened) -> bool> Listener for F {
-    fn happened(&mut self, observation: Happened) -> bool {
+impl<F: FnMut(Observation) -> bool> Listener for F {
+    fn happened(&mut self, observation: Observation) -> bool {
         self(observation)
     }
 }
@@ -103,8 +101,8 @@ impl<'s> Watch<'s> {
         }
     }
 
-    fn happened(&self, time: Time, node: &Name, what: What) {
-        self.outbox.lock().push(Happened { time, node: node.clone(), what });
+    fn happened(&self, time: Time, node: &Name, what: TaskOutput) {
+        self.outbox.lock().push(Observation { time, node: node.clone(), what });
     }
 
     /// Passes the buffered observations to the listener. Returns false once it has ended the run.
@@ -142,12 +140,16 @@ impl World for Watch<'_> {
     fn log(&mut self, line: &Log) {
         // Errors of nodes are counted, and reported at the end.
         if line.points == 0 {
-            self.happened(self.now, &line.node, What::Logged(format!("{}{}", line.message, line.pairs)));
+            self.happened(
+                self.now,
+                &line.node,
+                TaskOutput::Logged(format!("{}{}", line.message, line.pairs)),
+            );
         }
     }
 
     fn event(&mut self, event: &Arc<Event>) {
-        self.happened(event.state.time, &event.node, What::Event(event.clone()));
+        self.happened(event.state.time, &event.node, TaskOutput::Event(event.clone()));
     }
 
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
@@ -160,7 +162,7 @@ impl World for Watch<'_> {
         };
 
         let node = event.node.clone();
-        self.happened(time, &node, What::Delivery(Box::new(delivery)));
+        self.happened(time, &node, TaskOutput::Delivery(Box::new(delivery)));
         Ok(())
     }
 
@@ -168,7 +170,7 @@ impl World for Watch<'_> {
         match &call.request {
             Request::Post { url, body, .. } => {
                 let body = String::from_utf8_lossy(body).into_owned();
-                self.happened(self.now, &call.node, What::Posted { url: url.clone(), body });
+                self.happened(self.now, &call.node, TaskOutput::Posted { url: url.clone(), body });
             }
             Request::Influx { what: Influx::Write { db, rp, precision, lines, .. }, .. } => {
                 let mut text = Vec::new();
@@ -177,7 +179,7 @@ impl World for Watch<'_> {
                 let to = format!("{db}.{rp}");
                 let precision = Precision::parse(precision);
                 let lines = String::from_utf8_lossy(&text).into_owned();
-                self.happened(self.now, &call.node, What::Written { to, precision, lines });
+                self.happened(self.now, &call.node, TaskOutput::Written { to, precision, lines });
             }
             _ => {}
         }
@@ -188,23 +190,23 @@ impl World for Watch<'_> {
     fn write(&mut self, write: &Write) -> Result<(), String> {
         let to = format!("{}.{}", write.db, write.rp);
         let lines = String::from_utf8_lossy(&write.lines).into_owned();
-        self.happened(self.now, &write.node, What::Written { to, precision: Precision::Nano, lines });
+        self.happened(self.now, &write.node, TaskOutput::Written { to, precision: Precision::Nano, lines });
         Ok(())
     }
 
     fn scaled(&mut self, node: &Name, resource: &Resource, replicas: (i64, i64)) {
-        self.happened(self.now, node, What::Scaled { resource: resource.to_string(), replicas });
+        self.happened(self.now, node, TaskOutput::Scaled { resource: resource.to_string(), replicas });
     }
 
     fn call_agent(&mut self, call: Call) {
         self.agents.call(call);
     }
 
-    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
+    fn agent_responses(&mut self, input_max: usize) -> Vec<NodeResponse> {
         self.agents.responses(input_max, self.deadline)
     }
 
-    fn end_agent(&mut self, node: &str) -> Option<Answer> {
+    fn end_agent(&mut self, node: &str) -> Option<NodeResponse> {
         self.agents.end(node, self.deadline)
     }
 }

@@ -34,7 +34,7 @@ fn lines() -> Vec<String> {
 }
 
 fn shown([old, new]: &[Timeline; 2]) -> Vec<String> {
-    let describe = |alert: timeline::Compared| {
+    let describe = |alert: timeline::AlertComparison| {
         format!("{} {} {}", alert.id, alert.difference.name(), (alert.from() - BEGIN) / SECOND)
     };
     compare(old, new).into_iter().map(describe).collect()

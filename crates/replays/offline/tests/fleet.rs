@@ -5,7 +5,7 @@
 use line::Precision;
 use model::Level;
 use offline::library::SETS;
-use offline::{Happened, Prepared, Run, Script, Setup, Watched, What};
+use offline::{Observation, PreparedTask, Run, Script, Setup, TaskOutput, WatchList};
 use replay::LinePlayer;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -182,11 +182,11 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
     let scripts =
         tasks.map(|(id, text)| Script::of_task(&format!("{id}.yaml"), text, |_| unreachable!()).unwrap());
     let prepared: Vec<_> =
-        scripts.map(|script| (script.prepare(&Watched::default()).unwrap(), script)).collect();
+        scripts.map(|script| (script.prepare(&WatchList::default()).unwrap(), script)).collect();
 
     let events = parking_lot::Mutex::new(Vec::new());
-    let listen = |happened: Happened| {
-        if let What::Event(event) = happened.what {
+    let listen = |happened: Observation| {
+        if let TaskOutput::Event(event) = happened.what {
             events.lock().push(event);
         }
         true
@@ -196,7 +196,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
         Run::new(task, &script.text, &Setup::default(), Box::new(listen)).unwrap()
     };
     let mut runs: Vec<Run<'_>> = prepared.iter().map(run).collect();
-    let input = |(prepared, _): &(Prepared, _)| {
+    let input = |(prepared, _): &(PreparedTask, _)| {
         LinePlayer::new(prepared.task.clone(), ("telegraf", "autogen"), Precision::Nano, 0, i64::MAX)
     };
     let mut inputs: Vec<LinePlayer> = prepared.iter().map(input).collect();

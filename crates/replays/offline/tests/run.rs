@@ -1,7 +1,7 @@
 //! Long runs.
 
 use model::Time;
-use offline::{Happened, Listener, Run, Script, Setup, Watched};
+use offline::{Listener, Observation, Run, Script, Setup, WatchList};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ const SECOND: Time = 1_000_000_000;
 struct BusyTimes<'a>(&'a mut Vec<Time>);
 
 impl Listener for BusyTimes<'_> {
-    fn happened(&mut self, _: Happened) -> bool {
+    fn happened(&mut self, _: Observation) -> bool {
         true
     }
 
@@ -24,7 +24,7 @@ impl Listener for BusyTimes<'_> {
 fn play(setup: &Setup) -> (Vec<Time>, Result<(), offline::Error>) {
     let text = "dbrp \"d\".\"r\"\nstream|from().measurement('m')|deadman(0.0, 1s)".to_owned();
     let script = Script { path: "m.tick".into(), text, ..Script::default() };
-    let prepared = script.prepare(&Watched::default()).expect("a script");
+    let prepared = script.prepare(&WatchList::default()).expect("a script");
     let mut busy = Vec::new();
     let mut run = Run::new(&prepared, &script.text, setup, Box::new(BusyTimes(&mut busy))).expect("a run");
     let played = run.lines(b"m v=1 1000000000\n", 0);

@@ -2,7 +2,7 @@
 
 use crate::{Error, Player, World};
 use model::{Column, Time};
-use pipeline::nodes::query::response::{Recorded, Series};
+use pipeline::nodes::query::response::{RecordedBatch, Series};
 use recording::{BatchHead, QueryReader};
 
 /// Maximum values in a batch, which is held in memory: about 500 MB.
@@ -11,11 +11,11 @@ const VALUES_MAX: usize = 30_000_000;
 /// A query of the task with its next batch, whose times are those of the recording.
 struct Query {
     reader: QueryReader,
-    next: Option<Recorded>,
+    next: Option<RecordedBatch>,
 }
 
 impl Query {
-    fn advance(&mut self) -> Result<Option<Recorded>, Error> {
+    fn advance(&mut self) -> Result<Option<RecordedBatch>, Error> {
         let next = match self.reader.next_batch()? {
             Some(head) => Some(read(head, &mut self.reader)?),
             None => None,
@@ -60,11 +60,11 @@ pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>)
     }
 }
 
-fn first_time(batch: &Recorded) -> Time {
+fn first_time(batch: &RecordedBatch) -> Time {
     batch.series.times.first().copied().unwrap_or(batch.time)
 }
 
-fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
+fn read(head: BatchHead, reader: &mut QueryReader) -> Result<RecordedBatch, Error> {
     let mut series = Series { name: head.name, tags: head.tags, ..Series::default() };
     let mut values = 0;
     while let Some(point) = reader.next_point()? {
@@ -95,5 +95,5 @@ fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
 
     let last = series.times.iter().max().copied();
     // A batch with neither a time nor points has no data, so its time does not matter.
-    Ok(Recorded { time: head.time.or(last).unwrap_or_default(), series })
+    Ok(RecordedBatch { time: head.time.or(last).unwrap_or_default(), series })
 }

@@ -1,6 +1,6 @@
 //! Results of the task's queries to InfluxDB for a time that has passed.
 
-use influx::{Answer, Cluster, Error, Flux};
+use influx::{Cluster, Error, Flux, QueryResponse};
 use model::{Name, Time};
 use pipeline::Task;
 use pipeline::node::Influx;
@@ -41,8 +41,7 @@ pub fn runs(task: &Task, start: Time, stop: Time) -> Result<Vec<(Time, usize)>, 
     Ok(runs)
 }
 
-#[deprecated = "RENAME ask send_query"]
-pub async fn ask(cluster: &Cluster, what: &Influx) -> Result<Answer, Error> {
+pub async fn send_query(cluster: &Cluster, what: &Influx) -> Result<QueryResponse, Error> {
     match what {
         Influx::Flux { query, org, org_id, now } => {
             cluster.flux(Flux { query, org, org_id, now: *now }).await
@@ -57,7 +56,7 @@ pub async fn ask(cluster: &Cluster, what: &Influx) -> Result<Answer, Error> {
 /// Runs a query, and retries temporary errors. Rows without a value are omitted, as in a task's own queries.
 pub async fn fetch_series<A>(send: impl Fn() -> A) -> Result<Vec<Series>, String>
 where
-    A: Future<Output = Result<Answer, Error>>,
+    A: Future<Output = Result<QueryResponse, Error>>,
 {
     let mut retries = RETRIES.into_iter();
     loop {
@@ -76,7 +75,7 @@ where
     }
 }
 
-async fn read(mut response: Answer) -> Result<Result<Vec<Series>, String>, Error> {
+async fn read(mut response: QueryResponse) -> Result<Result<Vec<Series>, String>, Error> {
     let mut all: Vec<Series> = Vec::new();
     let mut bytes = 0;
     let mut continues = false;

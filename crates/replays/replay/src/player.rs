@@ -2,8 +2,8 @@
 
 use crate::{Error, Recorder, World};
 use model::{Series, SourceRun, Time};
-use pipeline::node::{Answer, Effects};
-use pipeline::nodes::query::response::Recorded;
+use pipeline::node::{Effects, NodeResponse};
+use pipeline::nodes::query::response::RecordedBatch;
 use pipeline::nodes::udf;
 use pipeline::{Shard, Task};
 use std::collections::VecDeque;
@@ -97,21 +97,21 @@ impl<W: World> Player<W> {
     }
 
     /// Plays a batch of a query, whose times are already shifted.
-    pub fn batch(&mut self, query: usize, batch: &Recorded) -> Result<(), Error> {
+    pub fn batch(&mut self, query: usize, batch: &RecordedBatch) -> Result<(), Error> {
         self.move_clock(batch.time)?;
         self.respond_to_query(query, Some(batch))
     }
 
-    fn respond_to_query(&mut self, query: usize, batch: Option<&Recorded>) -> Result<(), Error> {
+    fn respond_to_query(&mut self, query: usize, batch: Option<&RecordedBatch>) -> Result<(), Error> {
         let node = &self.task.queries[query].0;
-        let response = Recorded::answer(batch, &self.task.id, node);
+        let response = RecordedBatch::response(batch, &self.task.id, node);
         self.respond(&response)
     }
 
-    fn respond(&mut self, response: &Answer) -> Result<(), Error> {
+    fn respond(&mut self, response: &NodeResponse) -> Result<(), Error> {
         let mut effects = Effects::default();
         self.index += 1;
-        self.shard.answer(self.index, self.clock, response, &mut effects);
+        self.shard.apply_response(self.index, self.clock, response, &mut effects);
         self.record(effects)
     }
 
@@ -202,12 +202,12 @@ impl<W: World> Player<W> {
     }
 
     /// Feeds responses to the task, including those to any calls that it makes as a result.
-    fn apply_responses(&mut self, responses: impl IntoIterator<Item = Answer>) -> Result<(), Error> {
-        let mut responses: VecDeque<Answer> = responses.into_iter().collect();
+    fn apply_responses(&mut self, responses: impl IntoIterator<Item = NodeResponse>) -> Result<(), Error> {
+        let mut responses: VecDeque<NodeResponse> = responses.into_iter().collect();
         while let Some(response) = responses.pop_front() {
             let mut effects = Effects::default();
             self.index += 1;
-            self.shard.answer(self.index, self.clock, &response, &mut effects);
+            self.shard.apply_response(self.index, self.clock, &response, &mut effects);
             responses.extend(self.recorder.record(effects, self.clock));
         }
 

@@ -2,13 +2,13 @@
 
 use crate::report::{Effect, EffectKind, Report};
 use alert_types::Delivery;
-use alerting::plan::Latest;
+use alerting::plan::LatestValues;
 use alerting::planner::{Attempt, Sender};
-use alerting::{Alerting, Planner, Reason, Verdict};
-use catalog::{Catalog, Command, OutboxLimits, Outcome, Published};
+use alerting::{Alerting, Disposition, Planner, Verdict};
+use catalog::{Catalog, Command, OutboxLimits, Outcome, QueueChanges};
 use flate2::read::GzDecoder;
 use model::{Event, Name, Time};
-use pipeline::node::{Answer, Call, Effects, Influx, Log, LogLevel, Request, Write};
+use pipeline::node::{Call, Effects, Influx, Log, LogLevel, NodeResponse, Request, Write};
 use pipeline::nodes::autoscale::{self, Resource};
 use pipeline::nodes::{http_post, influxdb_out};
 use std::collections::BTreeMap;
@@ -47,10 +47,10 @@ pub trait World {
 
     /// Waits until no agent has more than `input_max` bytes of input left. Returns their responses, and nothing if no
     /// agent had more.
-    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer>;
+    fn agent_responses(&mut self, input_max: usize) -> Vec<NodeResponse>;
 
     /// Ends the input of a node's agent, and waits until the agent has ended. Returns its last response.
-    fn end_agent(&mut self, node: &str) -> Option<Answer>;
+    fn end_agent(&mut self, node: &str) -> Option<NodeResponse>;
 }
 
 pub struct Recorder<W> {
@@ -101,7 +101,7 @@ impl<W: World> Recorder<W> {
     }
 
     /// Returns the responses to the calls.
-    pub(crate) fn record(&mut self, effects: Effects, now: Time) -> Vec<Answer> {
+    pub(crate) fn record(&mut self, effects: Effects, now: Time) -> Vec<NodeResponse> {
         for log in &effects.logs {
             self.log(log, now);
         }
@@ -144,7 +144,9 @@ impl<W: World> Recorder<W> {
         let Some(decision) = published.decisions.first() else { return };
 
         // An inhibited recovery still reaches the receivers that know of the failure.
-        if !matches!(decision.reason, Reason::Taken | Reason::NoTopic) && published.deliveries.is_empty() {
+        if !matches!(decision.reason, Disposition::Accepted | Disposition::NoTopic)
+            && published.deliveries.is_empty()
+        {
             return;
         }
 
@@ -165,7 +167,7 @@ impl<W: World> Recorder<W> {
     }
 
     /// Applies a command to the topics. Returns what it publishes.
-    fn apply(&mut self, command: &Command) -> Published {
+    fn apply(&mut self, command: &Command) -> QueueChanges {
         let outcome = self.catalog.apply(self.catalog.applied() + 1, command);
         self.catalog.forget_changes();
         let changes = self.catalog.take_plan_inputs();
@@ -173,7 +175,7 @@ impl<W: World> Recorder<W> {
         self.planner.note(state, changes, state.clock, &mut DeliveryBuffer::default());
         match outcome {
             Ok(Outcome::Published(published)) => published,
-            _ => Published::default(),
+            _ => QueueChanges::default(),
         }
     }
 
@@ -215,7 +217,7 @@ impl<W: World> Recorder<W> {
     pub(crate) fn plan(&mut self, now: Time) {
         while self.planner.next().is_some_and(|due| due <= now) {
             let mut planned = DeliveryBuffer::default();
-            self.planner.run(self.catalog.alerting(), now, &Latest::new(), &mut planned);
+            self.planner.run(self.catalog.alerting(), now, &LatestValues::new(), &mut planned);
             planned.0.sort_by_key(|delivery| {
                 (delivery.topic.clone(), delivery.event.state.id.clone(), delivery.handler.id.clone())
             });
@@ -262,7 +264,7 @@ impl<W: World> Recorder<W> {
         });
     }
 
-    fn call(&mut self, call: Call, now: Time) -> Option<Answer> {
+    fn call(&mut self, call: Call, now: Time) -> Option<NodeResponse> {
         if matches!(call.request, Request::Agent { .. }) {
             self.world.call_agent(call);
             return None;
@@ -306,13 +308,13 @@ impl<W: World> Recorder<W> {
         if let Some((_, new)) = change {
             *replicas = new;
         }
-        autoscale::answer_bytes(&Ok(*replicas))
+        autoscale::encode_response(&Ok(*replicas))
     }
 }
 
-fn response_to(call: &Call, bytes: Vec<u8>) -> Answer {
+fn response_to(call: &Call, bytes: Vec<u8>) -> NodeResponse {
     let identity = (call.identity.index, call.identity.sequence);
-    Answer { task: call.task.clone(), node: call.node.clone(), call: identity, last: true, bytes }
+    NodeResponse { task: call.task.clone(), node: call.node.clone(), call: identity, last: true, bytes }
 }
 
 /// Receiver and content of a call. Queries have no effect, and a replay does not make them.
@@ -347,8 +349,8 @@ fn shown(request: &Request) -> Option<(EffectKind, String, String)> {
 /// A successful response to a request.
 pub fn accepted(request: &Request) -> Vec<u8> {
     match request {
-        Request::Post { .. } => http_post::answer_bytes(200, &[]),
-        Request::Influx { .. } => influxdb_out::answer_bytes(&Ok(())),
+        Request::Post { .. } => http_post::encode_response(200, &[]),
+        Request::Influx { .. } => influxdb_out::encode_response(&Ok(())),
         Request::Scale { .. } | Request::Agent { .. } => Vec::new(),
     }
 }

@@ -6,11 +6,11 @@ use jiff::tz::TimeZone;
 use model::{Name, Time, Value};
 use pipeline::compile::compile_with;
 use pipeline::edge::EdgeKind;
-use pipeline::node::{Answer, Call, Log, Request, ToAgent, Write};
+use pipeline::node::{Call, Log, NodeResponse, Request, ToAgent, Write};
 use pipeline::nodes::deadman;
 use pipeline::nodes::udf::data::{Data, Functions, Info};
 use pipeline::nodes::udf::response::{End, Part};
-use pipeline::task::{Restored, Task};
+use pipeline::task::{RestoredLevels, Task};
 use pipeline::{Server, Shard};
 use recording::{BatchHead, BatchPoint, BatchWriter, QueryReader, StreamReader, StreamWriter};
 use replay::{EffectKind, Error, Player, Recorder, Report, Times, World, play_batches, play_stream};
@@ -42,7 +42,7 @@ struct Agent {
 }
 
 impl Agent {
-    fn respond(&mut self, output: &[Data]) -> Answer {
+    fn respond(&mut self, output: &[Data]) -> NodeResponse {
         let mut part = Part::only(End::Taken(0));
         let Call { identity, task, node, .. } = &self.start;
         part.end = End::Taken(self.input.len() as u64);
@@ -51,7 +51,7 @@ impl Agent {
         }
         self.input.clear();
         let call = (identity.index, identity.sequence);
-        Answer { task: task.clone(), node: node.clone(), call, last: false, bytes: part.encode() }
+        NodeResponse { task: task.clone(), node: node.clone(), call, last: false, bytes: part.encode() }
     }
 }
 
@@ -76,7 +76,7 @@ impl World for FakeWorld {
 
     fn call(&mut self, _call: &Call) -> (Vec<u8>, Result<(), String>) {
         self.requests.push("call".to_owned());
-        (pipeline::nodes::http_post::answer_bytes(503, &[]), Err("nobody is there".to_owned()))
+        (pipeline::nodes::http_post::encode_response(503, &[]), Err("nobody is there".to_owned()))
     }
 
     fn write(&mut self, write: &Write) -> Result<(), String> {
@@ -101,7 +101,7 @@ impl World for FakeWorld {
         }
     }
 
-    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
+    fn agent_responses(&mut self, input_max: usize) -> Vec<NodeResponse> {
         let busy = self.agents.values_mut().filter(|agent| agent.input_bytes > input_max);
         busy.map(|agent| {
             let output = agent.input.clone();
@@ -113,7 +113,7 @@ impl World for FakeWorld {
         .collect()
     }
 
-    fn end_agent(&mut self, node: &str) -> Option<Answer> {
+    fn end_agent(&mut self, node: &str) -> Option<NodeResponse> {
         let mut agent = self.agents.remove(node)?;
         assert!(agent.input.is_empty(), "it has taken everything");
         let mut last = agent.last.take();
@@ -142,7 +142,7 @@ fn task(script: &str) -> Arc<Task> {
 
 fn player(task: &Arc<Task>, world: FakeWorld, executes: bool, times: Times) -> Player<FakeWorld> {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
-    shard.start(task.clone(), Arc::default(), Restored::default());
+    shard.start(task.clone(), Arc::default(), RestoredLevels::default());
     let mut topics = Alerting::default();
     for alert in &task.alerts {
         let handlers = alert.handlers.iter().enumerate().map(|(number, handler)| {

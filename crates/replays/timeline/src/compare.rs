@@ -32,16 +32,15 @@ impl Difference {
 
 /// An alert in both versions, or in one of them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Compared AlertComparison"]
-pub struct Compared {
+pub struct AlertComparison {
     pub id: String,
     pub old: Option<Episode>,
     pub new: Option<Episode>,
     pub difference: Difference,
 }
 
-impl Compared {
-    fn new(id: &str, old: Option<Episode>, new: Option<Episode>) -> Compared {
+impl AlertComparison {
+    fn new(id: &str, old: Option<Episode>, new: Option<Episode>) -> AlertComparison {
         let difference = match (&old, &new) {
             (None, _) => Difference::Appears,
             (_, None) => Difference::Disappears,
@@ -49,7 +48,7 @@ impl Compared {
             (Some(old), Some(new)) if old.level() == new.level() => Difference::Moves,
             _ => Difference::Level,
         };
-        Compared { id: id.to_owned(), old, new, difference }
+        AlertComparison { id: id.to_owned(), old, new, difference }
     }
 
     /// How often the level changes in the two together.
@@ -65,7 +64,7 @@ impl Compared {
 
 /// Pairs the alerts of two versions, in time order. Two are paired if they have the same ID and overlap. A long one may
 /// be paired with several of the other version.
-pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
+pub fn compare(old: &Timeline, new: &Timeline) -> Vec<AlertComparison> {
     let ids: BTreeSet<&String> = old.ids().chain(new.ids()).collect();
     let mut all = Vec::new();
     for id in ids {
@@ -76,17 +75,17 @@ pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
             while let Some(earlier) =
                 left.next_if(|other| other.from < episode.from && !other.overlaps(&episode))
             {
-                all.push(Compared::new(id, overlapping(&last_old, &earlier), Some(earlier)));
+                all.push(AlertComparison::new(id, overlapping(&last_old, &earlier), Some(earlier)));
             }
             last_new = left.next_if(|other| other.overlaps(&episode)).or(last_new);
-            all.push(Compared::new(id, Some(episode.clone()), overlapping(&last_new, &episode)));
+            all.push(AlertComparison::new(id, Some(episode.clone()), overlapping(&last_new, &episode)));
             last_old = Some(episode);
         }
 
-        all.extend(left.map(|later| Compared::new(id, overlapping(&last_old, &later), Some(later))));
+        all.extend(left.map(|later| AlertComparison::new(id, overlapping(&last_old, &later), Some(later))));
     }
 
-    all.sort_by_key(Compared::from);
+    all.sort_by_key(AlertComparison::from);
     all
 }
 

@@ -7,7 +7,7 @@ mod markup;
 mod plot;
 mod svg;
 
-pub use compare::{Compared, Difference, compare};
+pub use compare::{AlertComparison, Difference, compare};
 pub use episodes::{Episode, Timeline};
 pub use markup::escape;
 pub use plot::{Plot, Series, worst_changes};

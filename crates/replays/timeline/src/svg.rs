@@ -1,6 +1,6 @@
 //! Draws the alerts of two versions of a script on one time line.
 
-use crate::{Compared, Episode, escape};
+use crate::{AlertComparison, Episode, escape};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use model::{Level, Time};
@@ -34,13 +34,13 @@ const STYLE: &str = "\
 
 /// Draws the chart as SVG. `names` are those of the old and the new version. The first is empty if there is only one.
 /// Each alert has a row with a bar for each version.
-pub fn svg(compared: &[Compared], names: [&str; 2], zone: &TimeZone) -> String {
+pub fn svg(compared: &[AlertComparison], names: [&str; 2], zone: &TimeZone) -> String {
     drawing(compared, names, zone, STYLE)
 }
 
 /// The same for a page, whose own stylesheet has the colours if `style` is empty.
-pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: &str) -> String {
-    let mut rows: BTreeMap<&str, Vec<&Compared>> = BTreeMap::new();
+pub fn drawing(compared: &[AlertComparison], names: [&str; 2], zone: &TimeZone, style: &str) -> String {
+    let mut rows: BTreeMap<&str, Vec<&AlertComparison>> = BTreeMap::new();
     for alert in compared.iter() {
         rows.entry(alert.id.as_str()).or_default().push(alert);
     }
@@ -109,7 +109,7 @@ fn shortened(id: &str) -> String {
 }
 
 /// Describes the chart in one sentence.
-fn summary(compared: &[Compared]) -> String {
+fn summary(compared: &[AlertComparison]) -> String {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
     for alert in compared.iter() {
         *counts.entry(alert.difference).or_default() += 1;
@@ -130,7 +130,7 @@ struct Scale {
 }
 
 impl Scale {
-    fn of(compared: &[Compared]) -> Scale {
+    fn of(compared: &[AlertComparison]) -> Scale {
         let episodes = || compared.iter().flat_map(|alert| alert.old.iter().chain(&alert.new));
         let last = |episode: &Episode| episode.to.or_else(|| episode.levels.last().map(|(time, _)| *time));
         let from = episodes().map(|episode| episode.from).min().unwrap_or_default();

@@ -2,21 +2,21 @@
 
 use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
 use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use alerting::rejoin::REJOIN_MAX;
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
-use alerting::{Alerting, Changes, Order, Published, Terms, Topic, Trial};
+use alerting::{Alerting, ApplyContext, Changes, Order, QueueChanges, Topic, Trial};
 use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
 use std::sync::Arc;
 
-fn terms(now: &Time, limits: &OutboxLimits) -> Terms {
-    Terms { now: *now, limits: *limits }
+fn terms(now: &Time, limits: &OutboxLimits) -> ApplyContext {
+    ApplyContext { now: *now, limits: *limits }
 }
 
-fn of_all_sources(alerts: &[(Name, Name, Level)]) -> Vec<Selected> {
-    alerts.iter().cloned().map(|(topic, id, level)| Selected { topic, id, task: None, level }).collect()
+fn of_all_sources(alerts: &[(Name, Name, Level)]) -> Vec<SelectedAlert> {
+    alerts.iter().cloned().map(|(topic, id, level)| SelectedAlert { topic, id, task: None, level }).collect()
 }
 
 impl Catalog {
@@ -115,7 +115,12 @@ impl Catalog {
     }
 
     /// Each event has the revision of the run that made it. A later start may have renamed or removed its anonymous topic.
-    fn publish_of_runs(&mut self, order: Order, events: &[(Arc<Event>, u64)], terms: Terms) -> Published {
+    fn publish_of_runs(
+        &mut self,
+        order: Order,
+        events: &[(Arc<Event>, u64)],
+        terms: ApplyContext,
+    ) -> QueueChanges {
         let with_present_name = |(event, revision): &(Arc<Event>, u64)| {
             let mut event = event.clone();
             if self.run(&event.task).is_none_or(|run| run.revision != *revision)
@@ -145,8 +150,8 @@ impl Catalog {
         members.map(|(id, until)| (*id, until.unwrap_or(Time::MIN)))
     }
 
-    fn time_rejoins(&mut self, terms: Terms) -> Published {
-        let mut published = Published::default();
+    fn time_rejoins(&mut self, terms: ApplyContext) -> QueueChanges {
+        let mut published = QueueChanges::default();
         for (member, _) in self.rejoin_timers().filter(|(_, due)| *due <= terms.now).collect::<Vec<_>>() {
             match self.alerting.rejoins.members[&member] {
                 None => {

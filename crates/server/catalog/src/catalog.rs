@@ -7,8 +7,8 @@ use crate::recordings::Jobs;
 use crate::tables::StoredTables;
 use crate::tasks::Definitions;
 use crate::users::Accounts;
-use crate::{Command, ConfigOverrides, Dropped, LoadDir, Published, Rejection, Removed, Task};
-use alert_types::Tracked;
+use crate::{Command, ConfigOverrides, DroppedDelivery, LoadDir, QueueChanges, Rejection, Removed, Task};
+use alert_types::TrackedValue;
 use alerting::{Alerting, TaskChange};
 use model::Time;
 use std::collections::BTreeSet;
@@ -25,8 +25,8 @@ pub struct Catalog {
     pub(crate) jobs: Jobs,
     pub(crate) flux: Flux,
     pub(crate) tables: StoredTables,
-    pub(crate) load_dir: Tracked<LoadDir>,
-    pub(crate) config_overrides: Tracked<ConfigOverrides>,
+    pub(crate) load_dir: TrackedValue<LoadDir>,
+    pub(crate) config_overrides: TrackedValue<ConfigOverrides>,
     pub retired: crate::retired::Retired,
     /// Keys to store in addition to those that the parts report.
     pub(crate) dirty: BTreeSet<Key>,
@@ -41,8 +41,8 @@ pub enum Outcome {
     Done,
     /// The task after the command.
     Task(Arc<Task>),
-    Published(Published),
-    Dropped(Vec<Dropped>),
+    Published(QueueChanges),
+    Dropped(Vec<DroppedDelivery>),
     Started {
         /// Index of the start in the catalog's log.
         revision: u64,

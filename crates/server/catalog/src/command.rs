@@ -8,7 +8,7 @@ use crate::{
     UserPatch, Var, codec,
 };
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use alerting::rejoin::Report;
 use alerting::results::PlanResult;
 use alerting::{Order, Orphan};
@@ -470,14 +470,14 @@ pub enum Command {
     },
     /// [`Command::Acknowledge`] for the alerts of certain sources.
     AcknowledgeSelected {
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
         now: Time,
     },
     /// [`Command::Resolve`] for the alerts of certain sources.
     ResolveSelected {
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
         now: Time,

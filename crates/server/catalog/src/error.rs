@@ -59,7 +59,7 @@ pub enum Rejection {
     TooManyReplays,
     /// A task, topic or handler has a name that is not allowed, or a match expression is wrong.
     #[error(transparent)]
-    Invalid(#[from] alert_types::Error),
+    Invalid(#[from] alert_types::DefinitionError),
     #[error(transparent)]
     Alerting(#[from] alerting::Error),
     #[error("the cluster version has just risen: try again")]
@@ -73,16 +73,14 @@ pub enum Rejection {
     #[error(
         "this is cluster {0} already: wipe the data directory of a member that is to bootstrap another one"
     )]
-    #[deprecated = "RENAME Founded AlreadyBootstrapped"]
-    Founded(String),
+    AlreadyBootstrapped(String),
     #[error(
         "cannot bootstrap a cluster with id {id:?}, {shards} shards and replication factor {replication}: \
          the id must not be empty, and both numbers must be at least 1"
     )]
     NoCluster { id: String, shards: u32, replication: u32 },
     #[error("the cluster is not bootstrapped yet: try again when its first members have found each other")]
-    #[deprecated = "RENAME NotFounded NotBootstrapped"]
-    NotFounded,
+    NotBootstrapped,
     #[error(
         "member {name} was removed from this cluster on {}; wipe its data directory to join as a new member",
         date(*when)

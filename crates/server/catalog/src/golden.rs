@@ -5,7 +5,7 @@ use crate::load::Meta;
 use crate::sessions::EndedSessions;
 use crate::{Catalog, Command, codec};
 use alert_types::DropReason;
-use alerting::outbox::Stored;
+use alerting::outbox::StoredDelivery;
 use model::{Event, Identity, Inhibitor, Time};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -57,7 +57,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Task(_) => value::<crate::Task>,
         Key::Taken(_) => value::<Identity>,
         Key::OutboxEvent(_) => value::<Event>,
-        Key::Delivery(_) => value::<Stored>,
+        Key::Delivery(_) => value::<StoredDelivery>,
         Key::Lane(..) => value::<BTreeMap<DropReason, u64>>,
         Key::Cluster => value::<crate::Cluster>,
         Key::Member(_) => value::<crate::Member>,
@@ -74,7 +74,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::ZonedSilence(_) => value::<(alert_types::SilenceSpec, alert_types::silence::Zone)>,
         Key::Change(_) => value::<alert_types::Change>,
         Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
-        Key::Lost(_) => value::<Vec<alert_types::Lost>>,
+        Key::Lost(_) => value::<Vec<alert_types::LostDelivery>>,
         Key::Cause(_) => value::<alert_types::Cause>,
         Key::User(_) => value::<crate::User>,
         Key::SubscriptionKey => value::<Vec<u8>>,
@@ -92,7 +92,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Receiver(_) => value::<alerting::log::Receiver>,
         Key::LogEntry(..) => value::<alerting::log::LogEntry>,
         Key::TaskState(_) => value::<alerting::scripts::TaskState>,
-        Key::Unconfirmed(..) => value::<alerting::rejoin::Unconfirmed>,
+        Key::Unconfirmed(..) => value::<alerting::rejoin::UnconfirmedAlert>,
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,

@@ -31,8 +31,8 @@ mod users;
 pub mod vars;
 pub mod version;
 
-pub use alerting::outbox::{Dropped, LaneState, OutboxLimits};
-pub use alerting::{Published, received, rejoin, resets, resolved_state};
+pub use alerting::outbox::{DroppedDelivery, LaneState, OutboxLimits};
+pub use alerting::{QueueChanges, received, rejoin, resets, resolved_state};
 pub use catalog::{Catalog, Outcome};
 pub use command::{Command, TaskPatch};
 pub use config_overrides::ConfigOverrides;

@@ -2,7 +2,7 @@
 
 use crate::ShardPlace;
 use crate::{Outcome, Rejection};
-use alert_types::{Table, Tracked};
+use alert_types::{Table, TrackedValue};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -93,12 +93,12 @@ pub struct Removed {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Roster {
     /// The cluster version. `None` until it is first raised, because older builds refuse its key.
-    pub version: Tracked<Option<u32>>,
-    pub cluster: Tracked<Option<Cluster>>,
+    pub version: TrackedValue<Option<u32>>,
+    pub cluster: TrackedValue<Option<Cluster>>,
     pub members: Table<MemberId, Member>,
     /// Members that run, but cannot write to their disks.
-    pub stalled: Tracked<BTreeSet<MemberId>>,
-    pub prefers_locality: Tracked<bool>,
+    pub stalled: TrackedValue<BTreeSet<MemberId>>,
+    pub prefers_locality: TrackedValue<bool>,
     pub removed: Table<MemberId, Removed>,
     pub places: Table<u32, ShardPlace>,
     /// The members that the current command has removed, for the other parts.
@@ -117,7 +117,11 @@ impl Roster {
         if let Some(cluster) = &*self.cluster {
             // The proposer retries if it got no response, so a repeat must succeed.
             let same = cluster.id == id;
-            return if same { Ok(Outcome::Done) } else { Err(Rejection::Founded(cluster.id.clone())) };
+            return if same {
+                Ok(Outcome::Done)
+            } else {
+                Err(Rejection::AlreadyBootstrapped(cluster.id.clone()))
+            };
         }
 
         if id.is_empty() || shards == 0 || replication == 0 {
@@ -132,7 +136,7 @@ impl Roster {
 
     pub(crate) fn put_member(&mut self, member: &Member, now: Time) -> Result<Outcome, Rejection> {
         if self.cluster.is_none() {
-            return Err(Rejection::NotFounded);
+            return Err(Rejection::NotBootstrapped);
         }
         if let Some(removed) = self.removed.get(&member.id) {
             return Err(Rejection::Removed { name: removed.name.to_string(), when: removed.when });
@@ -202,7 +206,7 @@ impl Roster {
             return Err(Rejection::NoMember(id));
         }
 
-        let known = self.cluster.edit().as_mut().ok_or(Rejection::NotFounded)?;
+        let known = self.cluster.edit().as_mut().ok_or(Rejection::NotBootstrapped)?;
         known.id = cluster.to_owned();
         known.epoch = 0;
         known.founded = now;

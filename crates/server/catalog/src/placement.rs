@@ -24,7 +24,7 @@ impl Roster {
         epoch: u64,
         shards: &[(Vec<MemberId>, MemberId)],
     ) -> Result<Outcome, Rejection> {
-        let cluster = self.cluster.as_ref().ok_or(Rejection::NotFounded)?;
+        let cluster = self.cluster.as_ref().ok_or(Rejection::NotBootstrapped)?;
         if epoch != cluster.epoch {
             return Err(Rejection::Stale { epoch, current: cluster.epoch });
         }

@@ -2,7 +2,7 @@
 
 use crate::sessions::EndedSessions;
 use crate::{Outcome, Rejection};
-use alert_types::{Table, Tracked};
+use alert_types::{Table, TrackedValue};
 use model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -55,8 +55,8 @@ pub struct UserPatch {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accounts {
     pub users: Table<Name, Arc<User>>,
-    pub subscription_key: Tracked<Option<Vec<u8>>>,
-    pub ended_sessions: Tracked<EndedSessions>,
+    pub subscription_key: TrackedValue<Option<Vec<u8>>>,
+    pub ended_sessions: TrackedValue<EndedSessions>,
 }
 
 impl Accounts {

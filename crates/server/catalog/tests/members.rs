@@ -73,8 +73,8 @@ fn a_wiped_disk_replaces_the_member_that_had_the_name() {
 #[test]
 fn invalid_commands_are_refused() {
     let mut nobody = Member::default();
-    assert_eq!(nobody.apply(&join(1, "k1", 0)).unwrap_err(), Rejection::NotFounded);
-    assert_eq!(nobody.apply(&place(0, &[])).unwrap_err(), Rejection::NotFounded);
+    assert_eq!(nobody.apply(&join(1, "k1", 0)).unwrap_err(), Rejection::NotBootstrapped);
+    assert_eq!(nobody.apply(&place(0, &[])).unwrap_err(), Rejection::NotBootstrapped);
     assert!(text(nobody.apply(&bootstrap(0, 1, "k1"))).contains("0 shards"));
 
     let mut cluster = three();
@@ -118,7 +118,7 @@ fn a_cluster_is_bootstrapped_once() {
     assert!(cluster.catalog.member(4).is_none(), "and does nothing");
     let other =
         Command::Found { cluster: "c2".into(), shards: 2, replication: 3, member: member(1, "k1"), now: 90 };
-    assert_eq!(cluster.apply(&other).unwrap_err(), Rejection::Founded("c1".into()));
+    assert_eq!(cluster.apply(&other).unwrap_err(), Rejection::AlreadyBootstrapped("c1".into()));
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub use error::Error;
 pub use names::{Resolve, SystemResolver};
 pub use options::{Options, Timing};
 pub use stats::Stats;
-pub use table::Seen;
+pub use table::DiscoveredMember;
 
 /// Requests of the handles to the thread.
 enum Command {
@@ -54,7 +54,7 @@ enum Command {
 
 /// State that the thread publishes to the handles.
 struct SharedState {
-    seen: RwLock<Vec<Seen>>,
+    seen: RwLock<Vec<DiscoveredMember>>,
     changes: watch::Sender<u64>,
     counters: stats::Counters,
 }
@@ -104,7 +104,7 @@ impl Gossip {
 
     /// Returns all other members that this process has discovered, ordered by id.
     #[must_use]
-    pub fn seen(&self) -> Vec<Seen> {
+    pub fn seen(&self) -> Vec<DiscoveredMember> {
         self.shared.seen.read().clone()
     }
 

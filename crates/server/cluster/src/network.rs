@@ -2,7 +2,7 @@
 //! real one. Simulations of whole members provide their own.
 
 use crate::carrier::{Carrier, CarryError, MemberId, Receiver, Topic};
-use crate::gossip::{self, Gossip, Seen};
+use crate::gossip::{self, DiscoveredMember, Gossip};
 use crate::rpc::{self, Address, Identity, Link, Names, Security, Server, ServerOptions, ServerStats};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -41,7 +41,7 @@ pub trait Network: Send + Sync + fmt::Debug {
     fn retry_now(&self, member: MemberId);
 
     /// Returns all other members that gossip has discovered, ordered by id.
-    fn seen(&self) -> Vec<Seen>;
+    fn seen(&self) -> Vec<DiscoveredMember>;
 
     /// A counter that is incremented whenever the result of [`Network::seen`] changes.
     fn changes(&self) -> watch::Receiver<u64>;
@@ -128,7 +128,7 @@ impl Network for Sockets {
         self.link.retry_now(member);
     }
 
-    fn seen(&self) -> Vec<Seen> {
+    fn seen(&self) -> Vec<DiscoveredMember> {
         self.gossip.seen()
     }
 

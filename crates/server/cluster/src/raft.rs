@@ -48,7 +48,7 @@ pub use groups::Groups;
 pub use local::{LOCAL_TERM, LocalEntry, append_local, append_voter, begin_local, local_position};
 pub use machine::{Machine, SnapshotSource};
 pub use raft_log::{
-    Committed, Content, EntryId, Membership, PROPOSAL_BYTES_MAX, Position, Proposal, read_committed,
+    CommittedEntry, Content, EntryId, Membership, PROPOSAL_BYTES_MAX, Position, Proposal, read_committed,
 };
 pub use settle::{adopt, force_voter, forget};
 pub use status::{Changes, Role, Status};

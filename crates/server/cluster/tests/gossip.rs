@@ -1,6 +1,6 @@
 //! Gossip between several members in one process, each with its own socket.
 
-use cluster::gossip::{About, Gossip, Options, Resolve, Seen, Timing};
+use cluster::gossip::{About, DiscoveredMember, Gossip, Options, Resolve, Timing};
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::net::{SocketAddr, UdpSocket};
@@ -95,7 +95,7 @@ fn alive(gossip: &Gossip) -> Vec<u64> {
     gossip.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect()
 }
 
-fn member(gossip: &Gossip, id: u64) -> Option<Seen> {
+fn member(gossip: &Gossip, id: u64) -> Option<DiscoveredMember> {
     gossip.seen().into_iter().find(|seen| seen.about.id == id)
 }
 

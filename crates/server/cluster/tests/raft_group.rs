@@ -10,7 +10,7 @@ use test_support::LIMIT;
 
 use bytes::Bytes;
 use cluster::raft::{
-    self, Committed, Content, EntryId, Error, Group, Groups, Machine, Membership, Options,
+    self, CommittedEntry, Content, EntryId, Error, Group, Groups, Machine, Membership, Options,
     PROPOSAL_BYTES_MAX, Position, Proposal, ProposeError, Role, SnapshotSource, Status, Timing,
 };
 use cluster::{Carrier, CarryError, Frames, MemberId, Receiver, Topic};
@@ -64,7 +64,7 @@ impl Carrier for IsolatedCarrier {
 /// machine.
 #[derive(Clone, Default)]
 struct Notes {
-    applied: Arc<Mutex<Vec<Committed>>>,
+    applied: Arc<Mutex<Vec<CommittedEntry>>>,
     saved: Arc<Mutex<Option<Position>>>,
     broken: Arc<AtomicBool>,
     /// Applying waits while this is locked, as it does for a full disk.
@@ -109,7 +109,7 @@ impl Machine for Notes {
         self.saved.lock().clone()
     }
 
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         Box::pin(async move {
             drop(self.gate.lock().await);
             if self.broken.load(Ordering::Relaxed) {
@@ -152,8 +152,11 @@ fn home() -> Home {
 impl Home {
     async fn start(&self, group: u64, notes: &Notes) -> Result<Group, Error> {
         let election = Duration::from_millis(100)..Duration::from_millis(200);
-        let timing =
-            Timing { heartbeat: Duration::from_millis(20), election, patience: Duration::from_millis(2) };
+        let timing = Timing {
+            heartbeat: Duration::from_millis(20),
+            election,
+            commit_notice_delay: Duration::from_millis(2),
+        };
         let spool = self.dir.path().join("spool");
         let options = Options { me: ME, group, timing, sync: group == 0, spool, joins: false };
         let log = Arc::clone(&self.log);
@@ -163,7 +166,7 @@ impl Home {
 
     async fn bootstrapped(&self, group: u64, notes: &Notes) -> Group {
         let group = self.start(group, notes).await.unwrap();
-        group.found(BTreeSet::from([ME])).await.unwrap();
+        group.bootstrap(BTreeSet::from([ME])).await.unwrap();
         until(&group, Status::leads).await;
         group
     }
@@ -251,7 +254,7 @@ async fn a_log_from_before_raft_continues_as_a_group_of_one() {
 
     let group = home.start(3, &notes).await.unwrap();
     until(&group, Status::leads).await;
-    assert!(matches!(group.found(BTreeSet::from([ME])).await, Err(Error::Founded(3))));
+    assert!(matches!(group.bootstrap(BTreeSet::from([ME])).await, Err(Error::AlreadyBootstrapped(3))));
 
     let (id, _) = group.propose(proposal("first")).await.unwrap();
     assert!(id.index > 49 && id.term > 1, "{id:?}");
@@ -302,9 +305,9 @@ async fn invalid_requests_are_refused() {
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: None }));
     assert!(matches!(group.read_index().await, Err(ProposeError::NotLeader { leader: None })));
     assert!(matches!(group.hand_over(9, LIMIT).await, Err(Error::NotLeader { .. })));
-    assert!(matches!(group.found(BTreeSet::from([8, 9])).await, Err(Error::Refused(_))));
+    assert!(matches!(group.bootstrap(BTreeSet::from([8, 9])).await, Err(Error::Refused(_))));
 
-    group.found(BTreeSet::from([ME])).await.unwrap();
+    group.bootstrap(BTreeSet::from([ME])).await.unwrap();
     until(&group, Status::leads).await;
     let bytes = PROPOSAL_BYTES_MAX + 1;
     let large = group.propose(Proposal { kind: 1, bytes: vec![0; bytes].into() }).await;
@@ -357,12 +360,12 @@ async fn only_the_leader_confirms_that_a_member_was_removed() {
     let home = home();
     let notes = Notes::default();
     let group = home.start(6, &notes).await.unwrap();
-    assert_eq!(group.has_let_go(77).await, Err(ProposeError::NotLeader { leader: None }));
+    assert_eq!(group.has_removed(77).await, Err(ProposeError::NotLeader { leader: None }));
 
-    group.found(BTreeSet::from([ME])).await.unwrap();
+    group.bootstrap(BTreeSet::from([ME])).await.unwrap();
     until(&group, Status::leads).await;
-    assert_eq!(group.has_let_go(ME).await, Ok(false));
-    assert_eq!(group.has_let_go(77).await, Ok(true));
+    assert_eq!(group.has_removed(ME).await, Ok(false));
+    assert_eq!(group.has_removed(77).await, Ok(true));
 
     // That member is unreachable, but the group counts on it as soon as the change is committed.
     let added = async {
@@ -371,13 +374,13 @@ async fn only_the_leader_confirms_that_a_member_was_removed() {
         }
     };
     tokio::time::timeout(LIMIT, added).await.expect("a learner");
-    assert_eq!(group.has_let_go(77).await, Ok(false));
+    assert_eq!(group.has_removed(77).await, Ok(false));
 
     group.remove_learner(77).await.unwrap();
-    assert_eq!(group.has_let_go(77).await, Ok(true));
+    assert_eq!(group.has_removed(77).await, Ok(true));
 
     group.stop().await;
-    assert_eq!(group.has_let_go(77).await, Err(ProposeError::Stopped));
+    assert_eq!(group.has_removed(77).await, Err(ProposeError::Stopped));
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
         // Concurrently, so that a shard without quorum does not hold up the others.
         tokio::spawn(async move {
             match request {
-                ServerRequest::LogAnswer { shard, answer, reply } => {
+                ServerRequest::LogResponse { shard, answer, reply } => {
                     drop(reply.send(engine.host.log_response(shard, answer).await));
                 }
                 ServerRequest::Write { write, identity, reply } => {

@@ -187,8 +187,7 @@ impl Engine {
     }
 
     /// The nested engine that runs while this member is isolated. It holds the state that only this member has.
-    #[deprecated = "RENAME alone isolated_engine"]
-    pub fn alone(&self) -> Option<Arc<Engine>> {
+    pub fn isolated_engine(&self) -> Option<Arc<Engine>> {
         self.isolated.borrow().clone()
     }
 
@@ -212,7 +211,7 @@ impl Engine {
     pub async fn stop(&self, limit: Duration) {
         let begun = Instant::now();
         self.host.stopping.send_replace(true);
-        if let Some(isolated) = self.alone() {
+        if let Some(isolated) = self.isolated_engine() {
             // Its data is kept for the next start.
             Box::pin(isolated.stop(limit)).await;
         }

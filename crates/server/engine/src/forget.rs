@@ -2,14 +2,14 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use model::{Name, TagSet};
 use pipeline::shard::GroupSelector;
 
 impl Engine {
     /// Forgets the groups of alerts in their tasks, and in all tasks the groups that have all of `tags`, if there are any.
     /// Call it before the alerts are resolved, so that they cannot fire again in between.
-    pub async fn forget_groups(&self, alerts: &[Selected], tags: TagSet) -> Result<(), TaskError> {
+    pub async fn forget_groups(&self, alerts: &[SelectedAlert], tags: TagSet) -> Result<(), TaskError> {
         let mut selector = GroupSelector { having: tags, ..GroupSelector::default() };
         for (task, group) in alerts.iter().filter_map(|alert| self.group_of(alert)) {
             selector.exact.entry(task).or_default().insert(group);
@@ -19,7 +19,7 @@ impl Engine {
     }
 
     /// The task of an alert, and the tags of its group. `None` if no running task reports the alert.
-    fn group_of(&self, selected: &Selected) -> Option<(Name, TagSet)> {
+    fn group_of(&self, selected: &SelectedAlert) -> Option<(Name, TagSet)> {
         let catalog = self.catalog();
         let alerts = catalog.alerting().topics.with_id(&selected.topic, &selected.id);
         let alert = alerts.iter().find(|alert| selected.is(alert))?;

@@ -43,7 +43,7 @@ impl Engine {
         }
 
         // The last survivor stays in the load balancer while it waits to continue in isolation.
-        let after = self.options().alone.as_ref().and_then(|isolation| isolation.after);
+        let after = self.options().isolation.as_ref().and_then(|isolation| isolation.after);
         let will_isolate =
             after.is_some() && self.membership.lost().is_some() && member.disk_failure().is_none();
         if will_isolate { Vec::new() } else { self.health().failures }

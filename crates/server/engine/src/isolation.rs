@@ -11,7 +11,7 @@ use crate::engine::Engine;
 use limits::{Failure, transient};
 use member::fork;
 use member::membership::WriteTarget;
-use member::options::{Alone, Provisional};
+use member::options::{IsolationOptions, ProvisionalOptions};
 use rejoin::{REJOIN_ABORT_AFTER, RejoinSummary};
 use shard::clock::wall;
 use shard::entry::group;
@@ -34,7 +34,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 
 /// Isolates a member when it loses quorum, and rejoins the cluster when quorum returns.
-pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
+pub async fn supervise(engine: Weak<Engine>, settings: IsolationOptions) {
     // A loss of quorum is noticed before its isolation is due.
     let quiet = settings.after.unwrap_or(Duration::MAX).clamp(QUORUM_POLL_INTERVAL, QUIET_POLL_INTERVAL);
     let mut interval = QUORUM_POLL_INTERVAL;
@@ -45,7 +45,8 @@ pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
             return;
         }
 
-        let is_quiet = running.membership.lost().is_none() && !fork::exists(&running.data_dir.alone_dir());
+        let is_quiet =
+            running.membership.lost().is_none() && !fork::exists(&running.data_dir.isolation_dir());
         interval = if is_quiet { quiet } else { QUORUM_POLL_INTERVAL };
         if let Err(why) = running.step(&settings).await {
             drop(running);
@@ -57,20 +58,20 @@ pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
 
 /// After a restart, pauses writes so that the points accepted in isolation are backfilled before new ones.
 pub fn hold_writes(engine: &Engine) {
-    if fork::exists(&engine.data_dir.alone_dir()) {
+    if fork::exists(&engine.data_dir.isolation_dir()) {
         engine.membership.set_write_target(WriteTarget::Paused);
     }
 }
 
 impl Engine {
     /// Makes the transition that is due, if any: into isolation, or back into the cluster.
-    async fn step(&self, settings: &Alone) -> Result<(), Failure> {
+    async fn step(&self, settings: &IsolationOptions) -> Result<(), Failure> {
         // An old build could not read the data of an isolation, and may still have to take the directory back.
         if self.catalog().is_outdated() && !*self.force_standalone.borrow() {
             return Ok(());
         }
 
-        let isolated = self.alone();
+        let isolated = self.isolated_engine();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         let lost = self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after));
         if let Some(lost) = lost {
@@ -81,7 +82,7 @@ impl Engine {
             return self.isolate_when_ready(settings, lost).await;
         }
 
-        if !fork::exists(&self.data_dir.alone_dir()) {
+        if !fork::exists(&self.data_dir.isolation_dir()) {
             return self.end_abandoned_rejoin().await;
         }
 
@@ -92,7 +93,7 @@ impl Engine {
     }
 
     /// `lost` is the time since quorum was lost.
-    async fn isolate_when_ready(&self, settings: &Alone, lost: Duration) -> Result<(), Failure> {
+    async fn isolate_when_ready(&self, settings: &IsolationOptions, lost: Duration) -> Result<(), Failure> {
         // After a restart, open the shard replicas first, or their tasks would start from scratch.
         if lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() {
             return Ok(());
@@ -116,7 +117,11 @@ impl Engine {
     }
 
     /// Backfills and ends the isolation. After a failed backfill, the data is kept for the next attempt.
-    async fn attempt_rejoin(&self, settings: &Alone, isolated: Option<Arc<Engine>>) -> Result<(), Failure> {
+    async fn attempt_rejoin(
+        &self,
+        settings: &IsolationOptions,
+        isolated: Option<Arc<Engine>>,
+    ) -> Result<(), Failure> {
         let isolated = match isolated {
             Some(isolated) => isolated,
             // The data is left over from before a restart.
@@ -175,7 +180,7 @@ impl Engine {
 
     /// Sets the write target when no isolated engine is running. Its data is kept for a later rejoin.
     fn resume_without_isolation(&self) {
-        let must_pause = self.membership.lost().is_some() && fork::exists(&self.data_dir.alone_dir());
+        let must_pause = self.membership.lost().is_some() && fork::exists(&self.data_dir.isolation_dir());
         // New points must not overtake older ones when quorum returns. With quorum, rejecting all writes would be worse.
         self.membership.set_write_target(if must_pause { WriteTarget::Paused } else { WriteTarget::Cluster });
     }
@@ -191,7 +196,7 @@ impl Engine {
 
         self.isolated.send_replace(None);
         close(isolated).await;
-        let dir = self.data_dir.alone_dir();
+        let dir = self.data_dir.isolation_dir();
         fork::forget(&dir).map_err(|error| transient!("cannot remove {}: {error}", dir.display()))?;
 
         tracing::warn!(
@@ -207,7 +212,7 @@ impl Engine {
         self.membership.lost().is_none() && self.membership.ready(Duration::ZERO).await.is_ok()
     }
 
-    async fn enter_isolation(&self, settings: &Alone) -> Result<(), Failure> {
+    async fn enter_isolation(&self, settings: &IsolationOptions) -> Result<(), Failure> {
         self.membership.set_isolated(true);
         self.membership.set_write_target(WriteTarget::Paused);
         self.membership.hold_deliveries().await;
@@ -228,10 +233,10 @@ impl Engine {
 
     /// Opens the isolated engine, first forking it from the committed state if it does not exist. With `quiet` it is opened
     /// only to backfill its data.
-    async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, Failure> {
+    async fn open_isolated(&self, settings: &IsolationOptions, quiet: bool) -> Result<Arc<Engine>, Failure> {
         let settings = settings.clone();
         let host = self.host.clone();
-        let dir = self.data_dir.alone_dir();
+        let dir = self.data_dir.isolation_dir();
         let lost = self.membership.lost().unwrap_or_default();
 
         let opening = tokio::task::spawn_blocking(move || {
@@ -245,14 +250,14 @@ impl Engine {
             options.shards = host.options.shards;
             options.server.clone_from(&host.options.server);
             options.cluster = None;
-            options.alone = None;
+            options.isolation = None;
             options.deliveries.provisional = true;
 
             let log_bytes_max = log_capacity(&dir, settings.log_bytes_max);
             options.log_segment_bytes =
                 options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));
             options.past_log_bytes_max = 0;
-            options.provisional = Some(Provisional { log_bytes_max, quiet });
+            options.provisional = Some(ProvisionalOptions { log_bytes_max, quiet });
             Engine::open(options, data_dir).map_err(Failure::transient)
         });
         opening.await.map_err(Failure::permanent)?

@@ -50,14 +50,16 @@ pub use member::cardinality::{
 };
 pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
-pub use member::options::{self, Alone, ClusterOptions, Configure, Configured, Options};
+pub use member::options::{
+    self, ClusterOptions, ConfiguredServices, IsolationOptions, Options, ServiceFactory,
+};
 pub use member::trial::withheld;
 pub use member::{summaries, targets, task_stats, trends};
 pub use script_queue::SCRIPT_BYTES_MAX;
 pub use shard::{clock, definition};
-pub use stats::Waiting;
+pub use stats::QueuedBytes;
 pub use status;
-pub use tasks::{NewTask, Reloaded, TaskChange, TaskView};
+pub use tasks::{NewTask, ReloadSummary, TaskChange, TaskView};
 pub use trial::Cutover;
 pub use users::SUBSCRIBER;
-pub use write::{Accepted, Write};
+pub use write::{Write, WriteReceipt};

@@ -52,7 +52,7 @@ impl Engine {
         engine.host.spawn_on(&engine.runtime, effect_requests::serve(engine.weak.clone(), requests));
         engine.host.spawn_on(&engine.runtime, trial::begin_when_possible(engine.weak.clone()));
 
-        if let Some(settings) = engine.options().alone.clone() {
+        if let Some(settings) = engine.options().isolation.clone() {
             isolation::hold_writes(&engine);
             tokio::spawn(isolation::supervise(engine.weak.clone(), settings));
         }

@@ -11,8 +11,7 @@ use std::collections::BTreeSet;
 const CONCURRENT_NODES_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[deprecated = "RENAME Pending PendingAlert"]
-pub struct Pending {
+pub struct PendingAlert {
     /// When it fires if its condition still holds, in the time of the data.
     pub due: Time,
     pub since: Time,
@@ -24,7 +23,7 @@ pub struct Pending {
 
 impl Engine {
     /// The pending alerts, the next to fire first, and the members that did not respond.
-    pub async fn pending_alerts(&self) -> (Vec<Pending>, BTreeSet<String>) {
+    pub async fn pending_alerts(&self) -> (Vec<PendingAlert>, BTreeSet<String>) {
         let mut nodes = Vec::new();
         for task in self.host.router.tasks().iter() {
             for (at, node) in task.graph.nodes.iter().enumerate() {
@@ -38,14 +37,16 @@ impl Engine {
         let queries = nodes.into_iter().map(|(task, node, period)| async move {
             let (rows, missing) = self.shown(&task, node).await;
             let pending = rows.into_iter().flatten().filter_map(|row| match &row.values.first()?[..] {
-                [Some(Value::Time(since)), Some(Value::Str(id)), Some(Value::Str(level))] => Some(Pending {
-                    due: since.saturating_add(period),
-                    since: *since,
-                    task: task.clone(),
-                    id: id.to_string(),
-                    level: level.to_string(),
-                    tags: row.tags.clone(),
-                }),
+                [Some(Value::Time(since)), Some(Value::Str(id)), Some(Value::Str(level))] => {
+                    Some(PendingAlert {
+                        due: since.saturating_add(period),
+                        since: *since,
+                        task: task.clone(),
+                        id: id.to_string(),
+                        level: level.to_string(),
+                        tags: row.tags.clone(),
+                    })
+                }
                 _ => None,
             });
             (pending.collect::<Vec<_>>(), missing)

@@ -7,12 +7,12 @@ use member::membership::Responses;
 use member::samples::{Measurement, Place};
 use member::targets::{GetTargets, Scrape};
 use member::trends::Trend;
-use pipeline::endpoint::Shown;
+use pipeline::endpoint::EndpointRow;
 use std::collections::BTreeMap;
 
 impl Engine {
     /// The latest results of a node, the oldest first. All results are kept for a while from now on.
-    pub async fn recent(&self, task: &str, node: usize) -> Vec<Shown> {
+    pub async fn recent(&self, task: &str, node: usize) -> Vec<EndpointRow> {
         let mut all = self.host.recent(task, node);
         all.extend(self.membership.call_all(&GetRecent(task.to_owned(), node)).await.values().flatten());
         all.sort_by_key(|result| result.since);

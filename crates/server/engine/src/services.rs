@@ -32,7 +32,7 @@ const UNTESTED: [(&str, &str); 11] = [
 impl Engine {
     /// All tests, sorted by name.
     pub fn service_tests(&self) -> Vec<ServiceTest> {
-        let scaled = SCALED.map(|platform| (platform.table(), "id"));
+        let scaled = SCALED.map(|platform| (platform.section(), "id"));
         let others = UNTESTED.into_iter().chain(scaled).chain([("influxdb", "cluster")]);
         let others = others.map(|(name, option)| ServiceTest {
             name,
@@ -70,7 +70,7 @@ impl Engine {
             return Some(self.ping_influxdb(cluster).await);
         }
 
-        if let Some(platform) = SCALED.into_iter().find(|platform| platform.table() == name) {
+        if let Some(platform) = SCALED.into_iter().find(|platform| platform.section() == name) {
             let id = options.get("id").and_then(Value::as_str).unwrap_or_default();
             let scalers = self.host.effects.scalers.load_full();
             return Some(match scalers.find(platform, id) {

@@ -3,11 +3,11 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert_types::SilenceSpec;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::{Command, User};
 use member::batches::command_parts;
 use member::host::SETTLE_TIMEOUT;
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::{Event, Name, Time};
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ impl Engine {
     /// Acknowledges alerts.
     pub async fn acknowledge(
         &self,
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
         user: Option<&User>,
@@ -41,15 +41,16 @@ impl Engine {
     /// Resolves alerts and resets their nodes.
     pub async fn resolve(
         &self,
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
     ) -> Result<(), TaskError> {
         if self.no_quorum().is_none() {
             // Repeated events are published with a delay, and would fire the alerts again.
             let applied = self.catalog().applied();
-            let _ = tokio::time::timeout(SETTLE_TIMEOUT, self.membership.settle(applied, Settled::Published))
-                .await;
+            let _ =
+                tokio::time::timeout(SETTLE_TIMEOUT, self.membership.settle(applied, SettleStage::Published))
+                    .await;
         }
         let limits = self.host.replicated.outbox_limits();
         let command = Command::ResolveSelected { alerts, author, comment, now: self.now(), limits };
@@ -59,7 +60,7 @@ impl Engine {
     /// Accepts alerts from another program. Each fires until its expiry time, unless it is renewed. If there is no capacity
     /// for the new ones, the others are still renewed or resolved.
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
-        let isolated = self.alone().filter(|_| self.membership.lost().is_some());
+        let isolated = self.isolated_engine().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
         if member::renewal::renew(&engine.host, &*engine.membership, &alerts).await {
             return Ok(());

@@ -17,7 +17,7 @@ pub struct EngineStats {
     /// Since the engine was opened.
     pub uptime: Duration,
     /// Queued bytes.
-    pub waiting: Waiting,
+    pub waiting: QueuedBytes,
     /// Bytes of points and events above which writers wait.
     pub queue_bytes_max: usize,
     /// Writes refused because the tasks did not keep up.
@@ -44,8 +44,7 @@ pub struct EngineStats {
 
 /// Queued bytes, by stage between a write and the handlers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Waiting QueuedBytes"]
-pub struct Waiting {
+pub struct QueuedBytes {
     /// Points, for the tasks.
     pub points: usize,
     /// Alert events, for their topics.
@@ -56,7 +55,7 @@ pub struct Waiting {
     pub loopback: usize,
 }
 
-impl Waiting {
+impl QueuedBytes {
     /// All together.
     pub fn total(&self) -> usize {
         self.points + self.events + self.deliveries + self.loopback
@@ -103,8 +102,8 @@ impl Engine {
     }
 
     /// Queued bytes.
-    pub fn waiting(&self) -> Waiting {
-        Waiting {
+    pub fn waiting(&self) -> QueuedBytes {
+        QueuedBytes {
             points: self.host.backlog.entry_bytes(),
             events: self.host.backlog.event_bytes(),
             deliveries: usize::try_from(self.catalog().alerting().outbox.bytes).unwrap_or(usize::MAX),

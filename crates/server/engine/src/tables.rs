@@ -5,7 +5,7 @@ use crate::error::TaskError;
 use catalog::Command;
 use catalog::tables::{Table, json};
 use pipeline::Task;
-use pipeline::nodes::sideload::Definer;
+use pipeline::nodes::sideload::SideloadDefinition;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,9 +30,9 @@ impl<'t> Readers<'t> {
         for task in tasks {
             for sideload in task.sideloads.iter().filter(|node| node.table() == Some(table)) {
                 let at = task.names.iter().position(|name| *name == sideload.node);
-                let node = at.and_then(|at| task.graph.nodes[at].downcast::<Definer>());
-                readers.numeric_keys.extend(node.into_iter().flat_map(Definer::numeric_keys));
-                for (text, is_prefix) in node.into_iter().flat_map(Definer::place_prefixes) {
+                let node = at.and_then(|at| task.graph.nodes[at].downcast::<SideloadDefinition>());
+                readers.numeric_keys.extend(node.into_iter().flat_map(SideloadDefinition::numeric_keys));
+                for (text, is_prefix) in node.into_iter().flat_map(SideloadDefinition::place_prefixes) {
                     let rows = if is_prefix { &mut readers.by_prefix } else { &mut readers.exact };
                     rows.entry(text).or_default().extend(sideload.keys.iter().map(String::as_str));
                 }

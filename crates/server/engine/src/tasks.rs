@@ -15,7 +15,7 @@ mod view;
 
 pub use change::{NewTask, TaskChange};
 use limits::Failure;
-pub use reload::Reloaded;
+pub use reload::ReloadSummary;
 use replay::{specs, topics};
 pub use view::TaskView;
 pub use view::node_counters_of;
@@ -26,7 +26,7 @@ use crate::tasks::previous_run::{PreviousRun, not_started};
 use catalog::{Command, Status, TaskStart};
 use cluster::raft::PROPOSAL_BYTES_MAX;
 use handler::failed_to_create;
-use member::wire::{Applied, Settled};
+use member::wire::{AppliedCommand, SettleStage};
 use pipeline::nodes::autoscale::Autoscale;
 use pipeline::task::Task;
 use shard::definition::Definition;
@@ -88,12 +88,12 @@ impl Engine {
         }
 
         let index = self.catalog().applied();
-        self.host.settle(index, Settled::InForce).await;
+        self.host.settle(index, SettleStage::InForce).await;
         self.host.log_unusable_since(&[]);
     }
 
     /// Commits a catalog change and waits until it is applied locally.
-    pub async fn propose(&self, command: Command) -> Result<Applied, TaskError> {
+    pub async fn propose(&self, command: Command) -> Result<AppliedCommand, TaskError> {
         // A standalone server applies the same limit as a cluster.
         let bytes = command.encode().len();
         let limit = PROPOSAL_BYTES_MAX;
@@ -107,7 +107,7 @@ impl Engine {
     /// Commits a change and waits until it has taken effect on all live members. Returns its index.
     pub(crate) async fn enforce(&self, command: Command) -> Result<u64, TaskError> {
         let index = self.propose(command).await?.index;
-        self.membership.settle(index, Settled::InForce).await;
+        self.membership.settle(index, SettleStage::InForce).await;
         Ok(index)
     }
 
@@ -192,7 +192,7 @@ impl Engine {
     ) -> Result<(Arc<Task>, Definition), TaskError> {
         let definition = Definition { memory_max: None, ..self.definition(task).await };
         let tasks = &self.host.recovery.tasks;
-        let built = self.compile(|| tasks.build_alone(&definition, task_master)).await;
+        let built = self.compile(|| tasks.build_unsharded(&definition, task_master)).await;
         Ok((built.map_err(not_started)?, definition))
     }
 

@@ -115,7 +115,7 @@ impl Engine {
         match self.deliverer.check(spec) {
             Ok(()) => {}
             // As in Kapacitor, such a handler is kept, and does nothing until its kind is enabled.
-            Err(handler::Error::Disabled(kind)) if !inside => {
+            Err(handler::BuildError::Disabled(kind)) if !inside => {
                 tracing::error!(service = "alert", handler = &*spec.id, "handler '{kind}' is disabled");
             }
             Err(error) => return Err(TaskError::Invalid(error.to_string())),

@@ -7,7 +7,7 @@ use alerting::record::Origin;
 use alerting::scripts::task_of_topic;
 use catalog::Command;
 use limits::{Backoff, Failure, transient};
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::{EventState, Level, Name};
 use status::{Problem, Severity};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ impl Engine {
     pub fn withholds_heartbeat(&self) -> bool {
         let describe = || (self.options().server.hostname.clone(), "a heartbeat".to_owned());
         self.awaits_trial() && !self.catalog().may_notify()
-            || self.deliverer.gate().withholds(handler::trial::Kind::Heartbeat, describe)
+            || self.deliverer.gate().withholds(handler::trial::SideEffectKind::Heartbeat, describe)
     }
 
     /// Must precede every definition, which would make the cluster live.
@@ -89,7 +89,7 @@ impl Engine {
         self.follow_renames(&mut shown);
         let mut cutover = self.preview_cutover(&shown)?;
         let index = self.propose(Command::EndTrial { shown, now: self.now() }).await?.index;
-        self.membership.settle(index, Settled::InForce).await;
+        self.membership.settle(index, SettleStage::InForce).await;
         cutover.unconfirmed = member::trial::still_withholding(&self.host, &*self.membership).await;
         tracing::info!(cutover.same, cutover.different, cutover.foreign, "the trial has ended");
         Ok(cutover)

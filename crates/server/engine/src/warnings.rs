@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use alert_types::HandlerSpec;
-use handler::Unusable;
+use handler::ServiceProblem;
 use member::host::unusable::HANDLERS_MAX;
 use model::Name;
 use pipeline::nodes::http_post::HttpPost;
@@ -50,7 +50,7 @@ impl Engine {
 
     /// Warnings about a handler that is unusable in this configuration, deprecated, or probably misconfigured.
     pub fn handler_warnings(&self, spec: &HandlerSpec) -> Vec<String> {
-        let unusable = self.deliverer.unusable(spec).map(|(_, Unusable { why, is_off })| {
+        let unusable = self.deliverer.unusable(spec).map(|(_, ServiceProblem { why, is_off })| {
             let fate = if is_off { "are dropped" } else { "stay queued for a day" };
             format!("alerts for {} {fate}: {why}", spec.kind)
         });

@@ -19,8 +19,7 @@ const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 
 /// The outcome of a write that was logged.
 #[derive(Clone, Copy, Debug)]
-#[deprecated = "RENAME Accepted WriteReceipt"]
-pub struct Accepted {
+pub struct WriteReceipt {
     pub summary: Summary,
     /// Points that do not reach every task that reads them, because there is no memory for their new series.
     pub refused: u64,
@@ -136,7 +135,7 @@ impl Write<'_> {
     }
 
     /// Accepts the write: on return its points are logged and queued for the tasks.
-    pub async fn finish(mut self) -> Result<Accepted, WriteError> {
+    pub async fn finish(mut self) -> Result<WriteReceipt, WriteError> {
         let parsed = match self.end() {
             parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
             Err(error) => return Err(error.into()),
@@ -151,7 +150,7 @@ impl Write<'_> {
         {
             self.engine.host.recovery.log.durable(position).await?;
         }
-        Ok(Accepted { summary: parsed?, refused })
+        Ok(WriteReceipt { summary: parsed?, refused })
     }
 
     /// Waits for queue capacity, then logs the points.
@@ -199,8 +198,8 @@ impl Write<'_> {
         // Loopback writes drain the queue, so waiting here would deadlock.
         let must_wait = !matches!(self.key, Some(Key::Sequence(_))) && !host.is_stopping();
         let capacity = async {
-            host.effects.wait_for_room().await;
-            host.backlog.wait_for_room().await;
+            host.effects.wait_for_capacity().await;
+            host.backlog.wait_for_capacity().await;
         };
 
         if must_wait && timeout_at(deadline, capacity).await.is_err() {

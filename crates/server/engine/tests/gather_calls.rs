@@ -9,7 +9,7 @@ use member::host::queries::*;
 use member::task_stats::{Ingress, TaskStats};
 use member::trends::Trend;
 use member::{samples, wire};
-use pipeline::endpoint::Shown;
+use pipeline::endpoint::EndpointRow;
 use serde::{Deserialize, Serialize};
 use shard::crashes::Crash;
 use status::ClusterStatus;
@@ -39,7 +39,7 @@ enum GatherRequest {
 struct GatherResponse {
     figures: BTreeMap<String, TaskStats>,
     ingress: Vec<Ingress>,
-    shown: Vec<Shown>,
+    shown: Vec<EndpointRow>,
     shown_bytes: usize,
     status: Option<ClusterStatus>,
     problem: Option<String>,

@@ -7,7 +7,7 @@ use test_engine::Member;
 use test_support::allocator;
 
 #[global_allocator]
-static ALLOCATOR: allocator::Counting = allocator::Counting;
+static ALLOCATOR: allocator::CountingAllocator = allocator::CountingAllocator;
 
 /// Rounds between two measurements.
 const ROUNDS: usize = 60;

@@ -3,7 +3,7 @@
 use config::Config;
 use config::tables::{Mqtt, Slack};
 use engine::status::ServiceView;
-use engine::{Configure, Configured, Engine, Options, TaskError};
+use engine::{ConfiguredServices, Engine, Options, ServiceFactory, TaskError};
 use pipeline::nodes::http_post::Endpoint;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -24,7 +24,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
     options.services.config = Arc::new(config);
 
     // As the server does.
-    options.configure = Configure::new(|config, server| {
+    options.configure = ServiceFactory::new(|config, server| {
         // It reads files for some sections.
         let file = config.slack.first().map_or("", |slack| slack.icon_emoji.as_str());
         if file.starts_with('/') && !Path::new(file).exists() {
@@ -41,7 +41,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
         };
 
         let services = handler::Services { config: Arc::new(config.clone()), ..Default::default() };
-        Ok(Configured { server, services, influx: Default::default(), scalers: Default::default() })
+        Ok(ConfiguredServices { server, services, influx: Default::default(), scalers: Default::default() })
     });
 }
 

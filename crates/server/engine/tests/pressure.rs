@@ -1,6 +1,6 @@
 //! Tasks that do not keep up: writers wait and are then rejected, and all acknowledged writes are processed.
 
-use engine::{Waiting, WriteError};
+use engine::{QueuedBytes, WriteError};
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -117,7 +117,7 @@ async fn waiting_writers_do_not_claim_the_same_capacity() {
     let largest = {
         let member = member.clone();
         tokio::spawn(async move {
-            let mut largest = Waiting::default();
+            let mut largest = QueuedBytes::default();
             loop {
                 let now = member.engine.waiting();
                 largest.points = largest.points.max(now.points);
@@ -162,7 +162,7 @@ async fn events_that_wait_hold_writers_up() {
 
     held.release();
     assert!(counted(&member).await.contains(",200,1]"));
-    assert_eq!(member.engine.waiting(), Waiting::default());
+    assert_eq!(member.engine.waiting(), QueuedBytes::default());
     member.stop().await;
 }
 

@@ -1,7 +1,7 @@
 //! What receivers get from a single server when inhibitors, silences and operators interfere with an alert.
 
 use alert_types::HandlerSpec;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::Status;
 use catalog::received::RECEIVED;
 use engine::TaskChange;
@@ -128,7 +128,8 @@ async fn a_resolved_inhibitor_releases_its_alerts_until_it_fires_again() {
         server.write_to(measurement, host, CRITICAL).await;
     }
 
-    let alerts = vec![Selected { topic: "hosts".into(), id: "a".into(), task: None, level: Level::Critical }];
+    let alerts =
+        vec![SelectedAlert { topic: "hosts".into(), id: "a".into(), task: None, level: Level::Critical }];
     server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
     server.receivers.wait_for("script", "a", CRITICAL).await;
     server.write_to("up", "a", CRITICAL).await;
@@ -231,7 +232,7 @@ async fn an_alert_keeps_its_receiver_when_another_alert_node_takes_its_number() 
 
         server.write(OK).await;
         let alerts =
-            vec![Selected { topic: TOPIC.into(), id: "b".into(), task: None, level: Level::Critical }];
+            vec![SelectedAlert { topic: TOPIC.into(), id: "b".into(), task: None, level: Level::Critical }];
         server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
         server.reconciled().await;
         assert_eq!(server.receivers.levels("script", "b"), [CRITICAL, OK], "{is_inserted} {is_reloaded}");
@@ -290,8 +291,12 @@ async fn pending_notifications_keep_their_receiver_when_a_handler_is_inserted() 
 async fn a_resolved_alert_fires_again_with_its_next_bad_point() {
     let mut server = Server::with_task("").await;
     server.write(CRITICAL).await;
-    let alerts =
-        vec![Selected { topic: "main:t:alert2".into(), id: "a".into(), task: None, level: Level::Critical }];
+    let alerts = vec![SelectedAlert {
+        topic: "main:t:alert2".into(),
+        id: "a".into(),
+        task: None,
+        level: Level::Critical,
+    }];
     server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
     assert_eq!(server.levels().await, [CRITICAL, OK]);
     server.write(CRITICAL).await;
@@ -333,8 +338,12 @@ async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
         server.write_to("m", host, CRITICAL).await;
     }
 
-    let alerts =
-        vec![Selected { topic: TOPIC.into(), id: "acknowledged".into(), task: None, level: Level::Critical }];
+    let alerts = vec![SelectedAlert {
+        topic: TOPIC.into(),
+        id: "acknowledged".into(),
+        task: None,
+        level: Level::Critical,
+    }];
     server.member.engine.acknowledge(alerts, "ann".into(), String::new(), None).await.expect("it is firing");
     server.write_to("m", "recovered", OK).await;
     server.write_to("m", "warning", WARNING).await;

@@ -1,7 +1,7 @@
 //! Tasks whose scripts are edited while they run.
 
 use catalog::Command;
-use engine::{Reloaded, TaskChange};
+use engine::{ReloadSummary, TaskChange};
 use pipeline::partition::Placement;
 use shard::definition::Definition;
 use test_engine::{Member, change_catalog, lines, until};
@@ -16,7 +16,7 @@ data{between}|alert().id('a').crit(lambda: \"v\" > 5).stateChangesOnly().message
     )
 }
 
-async fn edit(member: &Member, script: String) -> Reloaded {
+async fn edit(member: &Member, script: String) -> ReloadSummary {
     let change = TaskChange { script: Some(script), ..TaskChange::default() };
     member.engine.update_task("t", change).await.expect("a valid script");
     member.engine.reload_task("t", false).await.expect("it starts")

@@ -3,7 +3,7 @@
 use crate::host::Host;
 use crate::host::queries::GetTrace;
 use crate::membership::Membership;
-use chart::{Change, Chart, Line, Threshold};
+use chart::{Chart, LevelMark, Line, Threshold};
 use pipeline::traces::AlertTrace;
 
 /// `None` if the alert has no trace: it does not come from a task, compares no number, or ended long ago.
@@ -22,12 +22,12 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     let catalog = host.catalog();
     let changes = catalog.history().of_alert(id).map(|(_, change)| change);
     let changes = changes.filter(|change| change.topics.iter().any(|name| **name == *topic));
-    let mut changes: Vec<Change> =
-        changes.map(|change| Change { time: change.time, level: change.level }).collect();
+    let mut changes: Vec<LevelMark> =
+        changes.map(|change| LevelMark { time: change.time, level: change.level }).collect();
 
     if changes.is_empty() {
         let state = catalog.topic(topic).and_then(|topic| topic.event(id));
-        changes.extend(state.map(|state| Change { time: state.begun(), level: state.level }));
+        changes.extend(state.map(|state| LevelMark { time: state.begun(), level: state.level }));
     }
 
     changes.sort_by_key(|change| change.time);

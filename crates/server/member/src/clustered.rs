@@ -48,7 +48,7 @@ use crate::host::Host;
 use crate::membership::{Membership, WriteTarget};
 use crate::options::ClusterOptions;
 use crate::replicated::ReplicatedState;
-use crate::wire::Settled;
+use crate::wire::SettleStage;
 use bootstrap::Promise;
 use cluster::gossip::{self, Gossip};
 use cluster::network::{Network, Sockets};
@@ -319,7 +319,8 @@ impl Member {
             // The other member of a pair continues in isolation from what it has applied.
             let applied = *self.replicated().applied.borrow();
             let _ =
-                tokio::time::timeout(CONFIRMATION_TIMEOUT, self.settle_all(applied, Settled::InForce)).await;
+                tokio::time::timeout(CONFIRMATION_TIMEOUT, self.settle_all(applied, SettleStage::InForce))
+                    .await;
             let replicas: Vec<_> = self.replicas.read().values().cloned().collect();
             futures::future::join_all(replicas.iter().map(|replica| self.checkpoint_posts(replica))).await;
         }

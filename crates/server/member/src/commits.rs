@@ -2,7 +2,7 @@
 //! inhibited alerts, and warns about failing match expressions and cycles between topics.
 
 use alert_types::Role;
-use alerting::{Decision, Reason, Verdict};
+use alerting::{Decision, Disposition, Verdict};
 use catalog::{Catalog, Command};
 use handler::Deliverer;
 use limits::LogThrottle;
@@ -72,7 +72,7 @@ impl ChangedHandlers {
 /// The positions of a command's inhibited events.
 pub fn inhibited(decisions: &[Decision]) -> Vec<u32> {
     let decisions = decisions.iter().enumerate();
-    let held = decisions.filter(|(_, decision)| decision.reason == Reason::Inhibited);
+    let held = decisions.filter(|(_, decision)| decision.reason == Disposition::Inhibited);
     held.map(|(at, _)| at as u32).collect()
 }
 
@@ -110,7 +110,7 @@ impl HandlerWarnings {
             for (handler, verdict) in &topic.handlers {
                 let is_problem = match verdict {
                     Verdict::Published { again, .. } => !again.is_empty(),
-                    other => matches!(other, Verdict::MatchFailed(_) | Verdict::Circle),
+                    other => matches!(other, Verdict::MatchFailed(_) | Verdict::Cycle),
                 };
                 if is_problem && mine(&topic.topic) {
                     self.log_problem(&topic.topic, &handler.id, verdict);
@@ -129,7 +129,7 @@ impl HandlerWarnings {
                 let again: Vec<&str> = again.iter().map(|topic| &**topic).collect();
                 tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that already have them; each topic accepts an event once. Do the handlers of these topics publish in a cycle?");
             }
-            Verdict::Circle if state.is_new_cycle(topic, handler) => {
+            Verdict::Cycle if state.is_new_cycle(topic, handler) => {
                 tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
             }
             _ => {}

@@ -1,6 +1,6 @@
 //! The effective configuration: files and environment, plus the replicated overrides.
 
-use crate::options::{Configure, Configured, Options};
+use crate::options::{ConfiguredServices, Options, ServiceFactory};
 use arc_swap::ArcSwap;
 use catalog::ConfigOverrides;
 use config::{Config, Overrides};
@@ -27,7 +27,7 @@ struct RefusedSections {
 pub struct Configuration {
     /// Without overrides.
     pub base: Arc<Config>,
-    configure: Configure,
+    configure: ServiceFactory,
     /// For tasks that are built from now on.
     pub server: ArcSwap<Server>,
     /// The effective configuration.
@@ -73,7 +73,7 @@ impl Configuration {
     }
 
     /// Returns the resulting configuration if the overrides are new, or if a rejected section has become valid.
-    pub(crate) fn follow(&self, stored: &ConfigOverrides) -> Option<(Arc<Config>, Configured)> {
+    pub(crate) fn follow(&self, stored: &ConfigOverrides) -> Option<(Arc<Config>, ConfiguredServices)> {
         let overrides = self.overrides(stored)?;
         let is_new = std::mem::replace(&mut *self.revision.lock(), stored.revision) != stored.revision;
         let mut refused = self.refused.lock();
@@ -128,7 +128,11 @@ impl Configuration {
     }
 
     /// Validates a configuration and builds its services. `place` names the changed element in errors.
-    pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), Failure> {
+    pub fn try_out(
+        &self,
+        overrides: &Overrides,
+        place: &str,
+    ) -> Result<(Arc<Config>, ConfiguredServices), Failure> {
         let config = self.base.with(overrides).map_err(Failure::permanent)?;
         let hidden = |text| Failure::Permanent(config.without_secrets(text));
         config.check(&self.base).map_err(|why| {

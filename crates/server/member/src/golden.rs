@@ -7,7 +7,8 @@ use crate::clustered::recovery::GetReplica;
 use crate::clustered::replica::ForceVoter;
 use crate::host::queries::*;
 use crate::wire::{
-    self, Applied, BootstrapCandidate, Join, JoinResponse, Order, ProposeResponse, ReadIndex, Settled,
+    self, AppliedCommand, BootstrapCandidate, Join, JoinResponse, Order, ProposeResponse, ReadIndex,
+    SettleStage,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -38,9 +39,9 @@ fn call<C: Call>(samples: &mut Samples, name: &str) {
 /// Named after [`cluster::carrier::kind`]. The request of `PROPOSE` is a command of the catalog.
 fn calls(samples: &mut Samples) {
     message::<ProposeResponse>(samples, "PROPOSE response");
-    message::<Result<Applied, String>>(samples, "result of a command");
+    message::<Result<AppliedCommand, String>>(samples, "result of a command");
     message::<ReadIndex>(samples, "READ_INDEX response");
-    message::<(u64, Settled)>(samples, "SETTLE request");
+    message::<(u64, SettleStage)>(samples, "SETTLE request");
     message::<bool>(samples, "SETTLE and JOIN Founds response");
     message::<Join>(samples, "JOIN request");
     message::<JoinResponse>(samples, "JOIN response");

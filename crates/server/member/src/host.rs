@@ -18,11 +18,11 @@ use crate::samples::{Arrivals, WatchedNodes};
 use crate::task_stats::{Ingress, TaskStats, Throughput};
 use crate::trends::Trends;
 use crate::wanted::Runs;
-use crate::wire::Settled;
+use crate::wire::SettleStage;
 use effects::Effects;
-use effects::outlet::Published;
+use effects::outlet::PublisherMessage;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use pipeline::endpoint::Shown;
+use pipeline::endpoint::EndpointRow;
 use shard::backlog::Backlog;
 use shard::queue::Job;
 use shard::recovery::Recovery;
@@ -75,7 +75,7 @@ pub struct Host {
     pub arrivals: Arrivals,
     pub targets: crate::targets::Targets,
     pub calls: Calls,
-    pub publisher: mpsc::Sender<Published>,
+    pub publisher: mpsc::Sender<PublisherMessage>,
     /// By shard.
     pub replicas: RwLock<BTreeMap<u32, Arc<Replica>>>,
     /// Runs background tasks.
@@ -88,12 +88,12 @@ pub struct Host {
     pub closed: watch::Sender<bool>,
 }
 
-impl Settled {
+impl SettleStage {
     pub fn limit(self) -> Duration {
         match self {
-            Settled::InForce => SETTLE_TIMEOUT,
-            Settled::Published => PUBLISH_TIMEOUT,
-            Settled::Released => RELEASE_TIMEOUT,
+            SettleStage::InForce => SETTLE_TIMEOUT,
+            SettleStage::Published => PUBLISH_TIMEOUT,
+            SettleStage::Released => RELEASE_TIMEOUT,
         }
     }
 }
@@ -159,9 +159,9 @@ impl Host {
 
     /// Waits until a catalog change has taken effect here: the router knows the tasks, and the shards that this member leads
     /// have logged the resulting entries. Returns false on timeout.
-    pub async fn settle(&self, index: u64, wanted: Settled) -> bool {
+    pub async fn settle(&self, index: u64, wanted: SettleStage) -> bool {
         let settled = async {
-            if wanted == Settled::Released {
+            if wanted == SettleStage::Released {
                 self.replicated.wait_applied(index).await;
                 return self.replicated.released().await;
             }
@@ -174,7 +174,7 @@ impl Host {
                 }
             }
 
-            if wanted == Settled::Published {
+            if wanted == SettleStage::Published {
                 self.published().await;
             }
         };
@@ -189,7 +189,7 @@ impl Host {
         async move {
             passed.await;
             let (done, wait) = oneshot::channel();
-            if publisher.send(Published::Flush(done)).await.is_ok() {
+            if publisher.send(PublisherMessage::Flush(done)).await.is_ok() {
                 let _ = wait.await;
             }
         }
@@ -224,7 +224,7 @@ impl Host {
     }
 
     /// The rows of a node's endpoint in the shards that run here.
-    pub async fn shown(&self, task: &str, node: usize) -> Vec<Shown> {
+    pub async fn shown(&self, task: &str, node: usize) -> Vec<EndpointRow> {
         let mut waits = Vec::new();
         for shard in self.led() {
             let (reply, wait) = oneshot::channel();
@@ -232,7 +232,7 @@ impl Host {
             waits.push(wait);
         }
 
-        let mut shown: Vec<Shown> = Vec::new();
+        let mut shown: Vec<EndpointRow> = Vec::new();
         for wait in waits {
             shown.extend(wait.await.ok().flatten().unwrap_or_default());
         }
@@ -240,7 +240,7 @@ impl Host {
     }
 
     /// A node's latest results on this member. Also makes the node retain all results for a while.
-    pub fn recent(&self, task: &str, node: usize) -> Vec<Shown> {
+    pub fn recent(&self, task: &str, node: usize) -> Vec<EndpointRow> {
         let running = self.router.task(task).filter(|running| node < running.names.len());
         let Some(running) = running else { return Vec::new() };
         let stats = running.stats(node);
@@ -250,7 +250,7 @@ impl Host {
 
     /// Approximate size of those rows.
     pub async fn shown_bytes(&self, task: &str, node: usize) -> usize {
-        self.shown(task, node).await.iter().map(Shown::bytes).sum()
+        self.shown(task, node).await.iter().map(EndpointRow::bytes).sum()
     }
 
     /// Points that clients wrote to this member, by measurement.

@@ -7,13 +7,13 @@ use futures::future::{BoxFuture, Shared, ready};
 use limits::Backoff;
 use model::{Entry, Series, SourceRun, Time};
 use parking_lot::{Mutex, MutexGuard};
-use pipeline::node::Answer;
+use pipeline::node::NodeResponse;
 use shard::clock::Clock;
 use shard::directory::{Directory, SharedDirectory};
-use shard::entry::{Answered, Other, kind};
-use shard::recovery::Led;
+use shard::entry::{AuxiliaryEntry, CallResponse, kind};
+use shard::recovery::LeaderState;
 use shard::sequencer::Sequencer;
-use shard::series_memory::Room;
+use shard::series_memory::Quota;
 use shard::taken::{FREE_SERIES, NAMED};
 use shard::translation::{Translation, swap_series};
 use std::collections::BTreeMap;
@@ -91,7 +91,7 @@ impl Intake {
 
     /// Accepts task entries while this member leads in `term`, and points after [`Intake::admit_points`]. The shard's series
     /// count in `quota`.
-    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, mut led: Led, quota: Arc<Room>) {
+    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, mut led: LeaderState, quota: Arc<Quota>) {
         let epoch = random();
         *self.open.lock() = Some(OpenIntake {
             sequencer: Sequencer::new(epoch, &mut led, quota),
@@ -155,7 +155,7 @@ impl Intake {
     }
 
     /// Proposes an entry other than points or a task, ordered by the shard's clock.
-    pub fn propose_other(&self, other: impl FnOnce(Time) -> Other) -> Option<PendingProposal> {
+    pub fn propose_other(&self, other: impl FnOnce(Time) -> AuxiliaryEntry) -> Option<PendingProposal> {
         self.with(|open| {
             let other = other(open.sequencer.tick(self.clock.now()));
             open.journal.propose(open.term, Proposal { kind: other.kind(), bytes: other.encode().into() })
@@ -164,11 +164,12 @@ impl Intake {
 
     /// Logs the response to a call. Only the next leader would repeat the call, so a refusal (an expired lease, a leadership
     /// transfer that may fail, a full disk) is retried for as long as the intake is open.
-    pub async fn log_response(&self, response: &Answer) -> Result<(), ProposeError> {
+    pub async fn log_response(&self, response: &NodeResponse) -> Result<(), ProposeError> {
         let mut backoff = RESPONSE_BACKOFF;
         loop {
-            let proposed =
-                self.propose_other(|clock| Other::Answered(Answered { clock, answer: response.clone() }));
+            let proposed = self.propose_other(|clock| {
+                AuxiliaryEntry::Response(CallResponse { clock, answer: response.clone() })
+            });
             match proposed.ok_or(ProposeError::NotLeader { leader: None })?.await {
                 Err(ProposeError::Retry(_)) => tokio::time::sleep(backoff.fail()).await,
                 logged => return logged.map(drop),
@@ -235,7 +236,7 @@ impl Intake {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.sessions == session).ok_or(NotAccepted)?;
         let mut columns = translate(&mut open.sequencer.directory.lock(), &entry.runs).ok_or(NotAccepted)?;
-        if open.sequencer.has_taken(identity) {
+        if open.sequencer.has_accepted(identity) {
             if !open.journal.repeats_writes() {
                 return Ok(open.duplicate(identity));
             }
@@ -298,7 +299,7 @@ impl Intake {
             None => proposed,
         };
 
-        if !open.sequencer.has_taken(identity) {
+        if !open.sequencer.has_accepted(identity) {
             open.sequencer.accept(&sequenced);
         }
 
@@ -351,7 +352,7 @@ mod tests {
     use cluster::raft::EntryId;
     use model::{Origin, TagSet};
     use shard::entry::{Chain, HEADER, Header};
-    use shard::taken::Taken;
+    use shard::taken::LastWrites;
     use shard::world::Checkpoint;
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -388,9 +389,9 @@ mod tests {
     fn open(log: &Arc<TestLog>) -> Intake {
         let intake = Intake::new(Arc::default());
         let directory = Directory::default();
-        let taken = Taken::default();
-        let led = Led { directory, taken, runs: BTreeMap::new(), clock: 0 };
-        intake.open(log.clone(), 1, led, Room::new(usize::MAX));
+        let taken = LastWrites::default();
+        let led = LeaderState { directory, taken, runs: BTreeMap::new(), clock: 0 };
+        intake.open(log.clone(), 1, led, Quota::new(usize::MAX));
         intake.admit_points();
         intake
     }
@@ -417,7 +418,7 @@ mod tests {
         let mut chain = Chain::default();
         let mut known = 0;
         for proposal in &*entries {
-            assert!(chain.take(Header::read(&proposal.bytes).unwrap().chain));
+            assert!(chain.advance(Header::read(&proposal.bytes).unwrap().chain));
             known += model::codec::decode(&proposal.bytes[HEADER..], known).unwrap().new_series.len() as u32;
         }
         assert_eq!((entries.len(), known), (2, 1));
@@ -429,7 +430,7 @@ mod tests {
             let log = Arc::new(TestLog { is_full: true.into(), ..TestLog::default() });
             let intake = open(&log);
             let response =
-                Answer { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
+                NodeResponse { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
             let mut logging = std::pin::pin!(intake.log_response(&response));
             assert!(futures::poll!(&mut logging).is_pending());
 
@@ -464,7 +465,7 @@ mod tests {
                 assert!(intake.offer(&mut session, (7, number), &[], &mut Entry::default()).is_ok());
             }
             let mut chain = Chain::default();
-            let mut runs = |entry: &Proposal| chain.take(Header::read(&entry.bytes).unwrap().chain);
+            let mut runs = |entry: &Proposal| chain.advance(Header::read(&entry.bytes).unwrap().chain);
             assert_eq!(log.entries.lock().iter().map(&mut runs).collect::<Vec<_>>(), expected);
         }
     }

@@ -4,7 +4,7 @@ use crate::host::Host;
 use crate::host::queries::GetLatest;
 use crate::membership::Membership;
 use alerting::Alert;
-use alerting::plan::Latest;
+use alerting::plan::LatestValues;
 use alerting::scripts::task_of_topic;
 use futures::future::{join, join_all};
 use model::{Event, Name};
@@ -16,7 +16,7 @@ use std::time::Duration;
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Leaves out the alerts whose records are current, and those whose shards do not respond in time.
-pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<Alert>) -> Latest {
+pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<Alert>) -> LatestValues {
     let mut ids = AlertIds::new();
     for alert in &alerts {
         ids.entry(alert.source.task.clone()).or_default().insert(alert.state.id.clone());
@@ -31,7 +31,7 @@ pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<
 }
 
 /// Several nodes or groups of a task may use one ID. In doubt, an alert keeps its recorded values.
-fn select(alerts: &[Alert], events: Vec<Event>) -> Latest {
+fn select(alerts: &[Alert], events: Vec<Event>) -> LatestValues {
     let mut found: BTreeMap<(Name, Name), Vec<Event>> = BTreeMap::new();
     for event in events {
         found.entry((event.task.clone(), event.state.id.as_str().into())).or_default().push(event);

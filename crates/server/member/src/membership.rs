@@ -5,7 +5,7 @@ use crate::calls::{Call, decode_response, encode_request};
 use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::router::Points;
-use crate::wire::{Applied, Settled};
+use crate::wire::{AppliedCommand, SettleStage};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::{MemberId, Topic};
@@ -56,13 +56,13 @@ pub trait Membership: Send + Sync + 'static {
     fn begin(self: Arc<Self>) -> Result<(), Error>;
 
     /// Commits a catalog change and waits until it is applied locally. A permanent failure is the catalog's rejection.
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>>;
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>>;
 
     /// Retries an idempotent change until it is applied. The error is the catalog's rejection.
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>>;
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>>;
 
     /// Waits until a catalog change has taken effect on all live members. Returns false if any did not confirm in time.
-    fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool>;
+    fn settle(&self, index: u64, wanted: SettleStage) -> BoxFuture<'_, bool>;
 
     /// Submits a write, after those of earlier calls. Each shard accepts only the first write with a given identity (sender
     /// and number). Returns the commit of each shard.

@@ -3,7 +3,7 @@
 
 use alert_types::{Delivery, DeliveryId};
 use alerting::log::GroupKey;
-use alerting::plan::{Latest, Plan};
+use alerting::plan::{LatestValues, Plan};
 use alerting::planner::{Attempt, Sender};
 use alerting::results::PlanResult;
 use alerting::{Alert, Alerting, Changes, Planner};
@@ -112,7 +112,7 @@ impl Notifier {
     }
 
     /// Returns when to run next.
-    pub fn run(&self, catalog: &Catalog, now: Time, latest: &Latest) -> Option<Time> {
+    pub fn run(&self, catalog: &Catalog, now: Time, latest: &LatestValues) -> Option<Time> {
         self.with_catalog(catalog, |planner, state, owner| planner.run(state, now, latest, owner));
         self.state.lock().planner.next()
     }

@@ -24,7 +24,7 @@ use crate::{freeing, shard_count, ticker, version};
 use effects::agents::Agents;
 use effects::outlet::Outlet;
 use effects::{Effects, Home, ServerRequest};
-use handler::{Deliverer, Handlers, Report};
+use handler::{Deliverer, DeliveryReport, Handlers};
 use limits::Share;
 use parking_lot::{Mutex, RwLock};
 use pipeline::Server;
@@ -186,7 +186,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         publisher: published,
         replicas: RwLock::default(),
         runtime,
-        isolation: Mutex::new(fork::left_over(&data_dir.alone_dir())),
+        isolation: Mutex::new(fork::left_over(&data_dir.isolation_dir())),
         stopping,
         closed: watch::Sender::new(false),
         restart: watch::Sender::new(false),
@@ -227,7 +227,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, flush_requests));
     host.spawn(runs::follow(host.clone()));
     let effects = host.effects.clone();
-    host.spawn(async move { effects.agents.ask_all().await });
+    host.spawn(async move { effects.agents.refresh_all().await });
 
     if let Err(error) = membership.clone().begin() {
         membership.abort();
@@ -329,7 +329,7 @@ fn peer_runtime() -> Result<tokio::runtime::Runtime, Error> {
         .build()?)
 }
 
-fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
+fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<DeliveryReport>) {
     let (reports, receiver) = mpsc::channel(REPORTS_MAX);
     let handlers = Handlers::new(std::mem::take(&mut options.services));
     (Deliverer::new(options.deliveries, handlers, reports, Handle::current()), receiver)

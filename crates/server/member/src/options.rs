@@ -4,7 +4,7 @@ pub mod cluster;
 mod services;
 
 pub use cluster::ClusterOptions;
-pub use services::{Configure, Configured};
+pub use services::{ConfiguredServices, ServiceFactory};
 
 use config::Config;
 use effects::clusters::Clusters;
@@ -83,10 +83,9 @@ pub struct Options {
     /// `None` for a standalone server.
     pub cluster: Option<ClusterOptions>,
     /// Settings for continuing without quorum. With `None`, the member waits for quorum.
-    #[deprecated = "RENAME alone isolation"]
-    pub alone: Option<Alone>,
+    pub isolation: Option<IsolationOptions>,
     /// Set in the inner engine of an isolated member.
-    pub provisional: Option<Provisional>,
+    pub provisional: Option<ProvisionalOptions>,
     pub recordings_dir: PathBuf,
     /// Total size limit of this member's recordings; 0 for no limit.
     pub recordings_bytes_max: u64,
@@ -95,7 +94,7 @@ pub struct Options {
     pub influx: Clusters,
     pub scalers: Scalers,
     /// Rebuilds the services, InfluxDB clients and scalers when the configuration in `services` is overridden.
-    pub configure: Configure,
+    pub configure: ServiceFactory,
     /// The user-defined functions, by name.
     pub functions: BTreeMap<String, udf::Function>,
     /// The handler and node kinds that give remote API clients access to this machine.
@@ -107,8 +106,7 @@ pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, Failure> + Send +
 
 /// Settings for continuing without quorum.
 #[derive(Clone)]
-#[deprecated = "RENAME Alone IsolationOptions"]
-pub struct Alone {
+pub struct IsolationOptions {
     /// Time without quorum before isolation. `None`: only on an operator's recovery command.
     pub after: Option<Duration>,
     /// Bytes of log retained for backfill. Older points are dropped.
@@ -117,15 +115,14 @@ pub struct Alone {
     pub options: MakeOptions,
 }
 
-impl std::fmt::Debug for Alone {
+impl std::fmt::Debug for IsolationOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("IsolationOptions").field("after", &self.after).finish_non_exhaustive()
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-#[deprecated = "RENAME Provisional ProvisionalOptions"]
-pub struct Provisional {
+pub struct ProvisionalOptions {
     /// Bytes of checkpointed log to retain.
     pub log_bytes_max: u64,
     /// Backfill only: no timers run and no notifications are sent.
@@ -154,16 +151,16 @@ pub(crate) fn cores() -> usize {
 }
 
 /// A default [`ServiceFactory`] that uses only the handler sections.
-fn only_handlers(config: &Config, server: &Server) -> Result<Configured, Failure> {
+fn only_handlers(config: &Config, server: &Server) -> Result<ConfiguredServices, Failure> {
     let services = handler::Services { config: Arc::new(config.clone()), ..handler::Services::default() };
     let influx = Clusters::default();
     let scalers = Scalers::default();
-    Ok(Configured { server: server.clone(), services, influx, scalers })
+    Ok(ConfiguredServices { server: server.clone(), services, influx, scalers })
 }
 
 impl Options {
-    pub fn set(&mut self, configured: Configured) {
-        let Configured { server, services, influx, scalers } = configured;
+    pub fn set(&mut self, configured: ConfiguredServices) {
+        let ConfiguredServices { server, services, influx, scalers } = configured;
         self.server = server;
         self.services = services;
         self.influx = influx;
@@ -236,12 +233,12 @@ impl Options {
                 ..handler::Settings::default()
             },
             cluster: None,
-            alone: None,
+            isolation: None,
             provisional: None,
             services: handler::Services::default(),
             influx: Clusters::default(),
             scalers: Scalers::default(),
-            configure: Configure::new(only_handlers),
+            configure: ServiceFactory::new(only_handlers),
             functions: BTreeMap::new(),
             exposed_handlers: Vec::new(),
         }

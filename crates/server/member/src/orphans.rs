@@ -7,7 +7,7 @@ mod expiry;
 use crate::host::Host;
 use crate::membership::Membership;
 use alert_types::HandlerSpec;
-use alerting::MemberKey;
+use alerting::AlertKey;
 use alerting::Orphan;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
@@ -114,11 +114,11 @@ struct Timers {
     /// As of the last search.
     definitions: Definitions,
     /// When each revision of an alert was first found without a source, for each delay that its reasons need.
-    since: BTreeMap<(MemberKey, u64, Duration), Instant>,
+    since: BTreeMap<(AlertKey, u64, Duration), Instant>,
     /// The window and pending period of each task, which are still needed after it is deleted.
     periods: BTreeMap<Name, Duration>,
     /// The converted summaries that have had a source since the upgrade. The others are only listed.
-    converted: BTreeSet<MemberKey>,
+    converted: BTreeSet<AlertKey>,
     /// When to search again for the last events of replaced runs, which follow the edit.
     follow_up: Option<Instant>,
     next: Option<Instant>,

@@ -8,10 +8,10 @@ use crate::batches::command_parts;
 use crate::commits::count_inhibited;
 use crate::host::Host;
 use crate::membership::Membership;
-use crate::wire::Applied;
+use crate::wire::AppliedCommand;
 use alerting::Order;
 use catalog::Command;
-use effects::outlet::Published;
+use effects::outlet::PublisherMessage;
 use limits::Failure;
 use model::{Event, EventState, Purpose};
 use queue::{Follower, Queue, RunEvent};
@@ -29,7 +29,7 @@ const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 pub async fn publish(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
-    mut messages: mpsc::Receiver<Published>,
+    mut messages: mpsc::Receiver<PublisherMessage>,
 ) {
     let mut queue = Queue::default();
     let turn = host.options.events_per_turn;
@@ -184,7 +184,7 @@ pub async fn retry_until_applied(
     membership: &dyn Membership,
     command: Command,
     what: &str,
-) -> Option<Applied> {
+) -> Option<AppliedCommand> {
     let log = |rejection: &Failure| {
         tracing::error!(%rejection, "the catalog rejects {what}; this is a bug in Farad, please report it");
     };

@@ -6,7 +6,7 @@ use cluster::raft::ProposeError;
 use limits::{Failure, permanent, transient};
 use model::Time;
 use shard::clock::Clock;
-use shard::entry::{Other, TaskEntry};
+use shard::entry::{AuxiliaryEntry, TaskEntry};
 use shard::feed::Feed;
 use shard::world::Checkpoint;
 use std::sync::Arc;
@@ -81,7 +81,7 @@ impl Replica {
     }
 
     /// Logs an entry with neither points nor a task, while this member leads the shard.
-    pub async fn log_other(&self, other: impl FnOnce(Time) -> Other) -> Result<(), Failure> {
+    pub async fn log_other(&self, other: impl FnOnce(Time) -> AuxiliaryEntry) -> Result<(), Failure> {
         let proposed =
             self.intake.propose_other(other).ok_or_else(|| transient!("this member does not lead"))?;
         proposed.await.map(drop).map_err(Failure::transient)

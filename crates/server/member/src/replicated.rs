@@ -5,11 +5,11 @@ use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::leases::Leases;
 use crate::notifier::Notifier;
 use crate::timers::{self, Timers};
-use crate::wire::Applied;
+use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
 use catalog::received::RECEIVED;
-use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};
+use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
 use limits::Failure;
@@ -120,7 +120,7 @@ impl ReplicatedState {
         commands: &[(u64, Command)],
         saves_later: bool,
         locked: impl FnOnce(&mut Catalog),
-    ) -> Vec<Result<Applied, Failure>> {
+    ) -> Vec<Result<AppliedCommand, Failure>> {
         let mut follow_ups = FollowUps::default();
         let mut responses = Vec::with_capacity(commands.len());
         let is_merge = |command: &Command| matches!(command, Command::MergeReports { .. });
@@ -136,7 +136,9 @@ impl ReplicatedState {
         // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
         for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
             responses.push(
-                result.map(|()| Applied { index: *index, ..Applied::default() }).map_err(Failure::permanent),
+                result
+                    .map(|()| AppliedCommand { index: *index, ..AppliedCommand::default() })
+                    .map_err(Failure::permanent),
             );
         }
 
@@ -380,13 +382,13 @@ impl ReplicatedState {
     }
 
     /// Reports deliveries dropped from a full queue. The deliverer does not know those that waited for an aggregate.
-    fn report_dropped(&self, dropped: &[Dropped]) {
+    fn report_dropped(&self, dropped: &[DroppedDelivery]) {
         let mut waited: BTreeMap<(&Name, &Name, DropReason), usize> = BTreeMap::new();
-        for Dropped { id, topic, handler, reason, waited: has_waited, .. } in dropped {
+        for DroppedDelivery { id, topic, handler, reason, waited: has_waited, .. } in dropped {
             if *has_waited {
                 *waited.entry((topic, handler, *reason)).or_default() += 1;
             } else {
-                self.deliverer.give_up(topic, handler, *id, *reason);
+                self.deliverer.evict(topic, handler, *id, *reason);
             }
         }
 
@@ -423,7 +425,7 @@ impl FollowUps {
         me: MemberId,
         index: u64,
         command: &Command,
-    ) -> Result<Applied, Failure> {
+    ) -> Result<AppliedCommand, Failure> {
         self.owners |= matches!(
             command,
             Command::Found { .. }
@@ -451,7 +453,7 @@ impl FollowUps {
 
         self.changed_handlers.note(command);
         let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
-        let mut applied = Applied { index, ..Applied::default() };
+        let mut applied = AppliedCommand { index, ..AppliedCommand::default() };
         match &outcome {
             Outcome::Published(published) => {
                 applied.inhibited = inhibited(&published.decisions);

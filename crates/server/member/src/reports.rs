@@ -13,7 +13,7 @@ use catalog::Command;
 use futures::FutureExt;
 use futures::future::{Fuse, join};
 use futures::stream::{self, StreamExt};
-use handler::Report;
+use handler::DeliveryReport;
 use model::Time;
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -36,19 +36,19 @@ struct Results {
 }
 
 impl Results {
-    fn add(&mut self, report: Report) {
+    fn add(&mut self, report: DeliveryReport) {
         let (id, command) = match report {
-            Report::Delivered { id } => {
+            DeliveryReport::Delivered { id } => {
                 self.others.remove(&id);
                 return self.delivered.push(id);
             }
-            Report::Failed { id, attempts, next_at, error, .. } => {
+            DeliveryReport::Failed { id, attempts, next_at, error, .. } => {
                 (id, Command::DeliveryFailed { id, attempts, next_at, error })
             }
-            Report::Dropped { id, reason, error } if error.is_empty() => {
+            DeliveryReport::Dropped { id, reason, error } if error.is_empty() => {
                 (id, Command::DropDelivery { id, reason })
             }
-            Report::Dropped { id, reason, error } => (id, Command::GiveUp { id, reason, error }),
+            DeliveryReport::Dropped { id, reason, error } => (id, Command::GiveUp { id, reason, error }),
         };
         self.others.insert(id, command);
     }
@@ -65,13 +65,13 @@ impl Results {
     }
 }
 
-fn attempt_of(report: &Report) -> (DeliveryId, Attempt) {
+fn attempt_of(report: &DeliveryReport) -> (DeliveryId, Attempt) {
     match report.clone() {
-        Report::Delivered { id } => (id, Attempt::Delivered),
-        Report::Failed { id, attempts, next_at, error, may_have_arrived } => {
+        DeliveryReport::Delivered { id } => (id, Attempt::Delivered),
+        DeliveryReport::Failed { id, attempts, next_at, error, may_have_arrived } => {
             (id, Attempt::Failed { attempts, next_at, error, may_have_arrived })
         }
-        Report::Dropped { id, reason, error } => (id, Attempt::Dropped(reason, error)),
+        DeliveryReport::Dropped { id, reason, error } => (id, Attempt::Dropped(reason, error)),
     }
 }
 
@@ -79,7 +79,7 @@ fn attempt_of(report: &Report) -> (DeliveryId, Attempt) {
 pub async fn report(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
-    mut reports: mpsc::Receiver<Report>,
+    mut reports: mpsc::Receiver<DeliveryReport>,
     mut flush_requests: mpsc::Receiver<oneshot::Sender<()>>,
 ) {
     let replicated = &host.replicated;
@@ -94,7 +94,7 @@ pub async fn report(
             report = reports.recv() => {
                 let Some(report) = report else { return };
                 for report in std::iter::once(report).chain(std::iter::from_fn(|| reports.try_recv().ok())) {
-                    if matches!(report, Report::Delivered { .. }) {
+                    if matches!(report, DeliveryReport::Delivered { .. }) {
                         read_at = replicated.notifier.clock.wall();
                     }
                     match attempt_of(&report) {
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn one_command_per_delivery_with_successes_first() {
-        let failed = |id, attempts| Report::Failed {
+        let failed = |id, attempts| DeliveryReport::Failed {
             may_have_arrived: false,
             id,
             attempts,
@@ -188,7 +188,7 @@ mod tests {
         };
 
         let [first, second, third] = [1, 2, 3].map(DeliveryId);
-        let dropped = Report::Dropped { id: third, reason: DropReason::Age, error: String::new() };
+        let dropped = DeliveryReport::Dropped { id: third, reason: DropReason::Age, error: String::new() };
         let reports = vec![failed(first, 1), failed(second, 1), failed(third, 1), failed(first, 2), dropped];
 
         let mut results = Results::default();
@@ -196,7 +196,7 @@ mod tests {
             results.add(report);
         }
 
-        results.add(Report::Delivered { id: second });
+        results.add(DeliveryReport::Delivered { id: second });
         let commands = results.commands(1, 0);
         let [Command::DeliveredAt { ids, .. }, failed, dropped] = &commands[..] else {
             panic!("{commands:?}")

@@ -12,7 +12,7 @@ use model::{Name, Origin, SourceRun, TagSet};
 use parking_lot::{Mutex, RwLock};
 use pipeline::task::Task;
 use shard::directory::{Directory, SharedDirectory};
-use shard::series_memory::{Kept, Room, SeriesMemory};
+use shard::series_memory::{Quota, QuotaCharge, SeriesMemory};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -112,7 +112,7 @@ impl Router {
         let previous = std::mem::replace(&mut *self.directories.write(), directories.clone());
 
         // A slow write must not keep later ones from adding series.
-        let quota = Room::new(self.memory.series.bytes_max().saturating_mul(2));
+        let quota = Quota::new(self.memory.series.bytes_max().saturating_mul(2));
         for directory in previous.iter() {
             directory.lock().charge_to(&quota);
         }
@@ -217,7 +217,7 @@ pub struct Database {
     pub index: SeriesIndex,
     pub routes: Routes,
     /// Memory of the index.
-    keys: Kept,
+    keys: QuotaCharge,
     pub sampling: Sampling,
 }
 
@@ -229,7 +229,7 @@ pub struct Routes {
     destinations: Destinations,
     taps: Taps,
     /// Memory of the measurements' names.
-    names: Kept,
+    names: QuotaCharge,
     origins: Vec<OriginRoutes>,
     numbers: HashMap<Name, u32>,
     more: Vec<Box<[(u32, u32)]>>,
@@ -250,13 +250,13 @@ impl Database {
             destinations: Destinations::new(directories.len() as u32),
             directories,
             taps: [].into(),
-            names: Kept::new(&memory.measurements),
+            names: QuotaCharge::new(&memory.measurements),
             origins: Vec::new(),
             numbers: HashMap::new(),
             more: Vec::new(),
         };
 
-        let keys = Kept::new(&memory.keys);
+        let keys = QuotaCharge::new(&memory.keys);
         Database { index: SeriesIndex::default(), routes, keys, sampling: Sampling::default() }
     }
 

@@ -10,13 +10,14 @@ use crate::replica::Replica;
 use crate::replicated::{ReplicatedState, is_alert_traffic};
 use crate::router::Points;
 use crate::supervisor;
-use crate::wire::{Applied, Settled};
+use crate::wire::{AppliedCommand, SettleStage};
 use bytes::Bytes;
 use catalog::Command;
 use catalog::version::SUPPORTED;
 use cluster::MemberId;
 use cluster::raft::{
-    Committed, Content, EntryId, LOCAL_TERM, LocalEntry, Proposal, ProposeError, append_local, begin_local,
+    CommittedEntry, Content, EntryId, LOCAL_TERM, LocalEntry, Proposal, ProposeError, append_local,
+    begin_local,
 };
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, ready};
@@ -26,7 +27,7 @@ use parking_lot::Mutex;
 use shard::directory::Directory;
 use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
 use shard::feed::Feed;
-use shard::sequencer::Sequenced;
+use shard::sequencer::SequencedWrite;
 use shard::world::Checkpoint;
 use status::{ClusterStatus, MemberStatus, MemberView};
 use std::sync::Arc;
@@ -65,7 +66,7 @@ struct Shard {
 
 struct Change {
     command: Command,
-    reply: oneshot::Sender<Result<Applied, Failure>>,
+    reply: oneshot::Sender<Result<AppliedCommand, Failure>>,
 }
 
 /// The log of one shard. Appends are ordered by the lock of the shard's intake.
@@ -152,11 +153,11 @@ impl Standalone {
         let clock = self.host.recovery.clock.now();
         let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
 
-        let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
+        let mut entries: Vec<(usize, SequencedWrite, Entry)> = Vec::with_capacity(lanes.len());
         for (at, (shard, mut runs)) in lanes.into_iter().enumerate() {
             let open = opened[at].as_mut().filter(|open| open.accepts_points);
             let open = open.ok_or_else(|| WriteError::NotReady("a shard is being restored".to_owned()))?;
-            if open.sequencer.has_taken(identity) {
+            if open.sequencer.has_accepted(identity) {
                 continue;
             }
 
@@ -201,7 +202,7 @@ impl Standalone {
         }
     }
 
-    async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
+    async fn submit(&self, command: Command) -> Option<Result<AppliedCommand, Failure>> {
         let changes = self.changes.lock().clone()?;
         let (reply, response) = oneshot::channel();
         let permit = changes.reserve().await.ok()?;
@@ -216,7 +217,7 @@ impl Standalone {
 
 /// Enforces Raft's entry size limit, because this member may bootstrap a cluster later. New series are excluded: they stay
 /// in the directory, so the next write would carry them again.
-fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
+fn check_size(sequenced: &SequencedWrite, entry: &Entry) -> Result<(), WriteError> {
     if sequenced.bytes.len() <= POINTS_BYTES_MAX {
         return Ok(());
     }
@@ -273,9 +274,9 @@ impl LocalJournal {
     }
 
     /// The entry that was just appended.
-    fn committed(&self, proposal: Proposal) -> Committed {
+    fn committed(&self, proposal: Proposal) -> CommittedEntry {
         let index = self.next_index.fetch_add(1, Relaxed);
-        Committed { id: EntryId { term: LOCAL_TERM, index }, content: Content::Proposal(proposal) }
+        CommittedEntry { id: EntryId { term: LOCAL_TERM, index }, content: Content::Proposal(proposal) }
     }
 
     fn save_now(&self, checkpoint: Batch, index: u64) -> store::Result<()> {
@@ -380,12 +381,12 @@ impl Membership for Standalone {
         Ok(())
     }
 
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>> {
         async { self.submit(command).await.unwrap_or_else(|| Err(transient!("the server is stopping"))) }
             .boxed()
     }
 
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>> {
         async {
             match self.submit(command).await {
                 Some(applied) => applied,
@@ -396,7 +397,7 @@ impl Membership for Standalone {
         .boxed()
     }
 
-    fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool> {
+    fn settle(&self, index: u64, wanted: SettleStage) -> BoxFuture<'_, bool> {
         self.host.settle(index, wanted).boxed()
     }
 

@@ -9,7 +9,7 @@ use catalog::tables::Tables;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
-use pipeline::task::{Restored, Task};
+use pipeline::task::{RestoredLevels, Task};
 use shard::definition::Run;
 use shard::entry::TaskEntry;
 use shard::queue::Job;
@@ -93,8 +93,8 @@ fn is_imported(alert: &alerting::Alert) -> bool {
 }
 
 /// The resets of a task's alert nodes. `None` if it has none.
-fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<Restored> {
-    let mut found: Option<Restored> = None;
+fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<RestoredLevels> {
+    let mut found: Option<RestoredLevels> = None;
     for alert in &task.alerts {
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
@@ -258,8 +258,8 @@ async fn start(
 }
 
 /// The firing alerts in the task's topics. The anonymous topic takes precedence over the named one.
-fn restored(catalog: &Catalog, task: &Task) -> Restored {
-    let mut restored = Restored::default();
+fn restored(catalog: &Catalog, task: &Task) -> RestoredLevels {
+    let mut restored = RestoredLevels::default();
     // A task continues the alerts that another has left in its topic, but not those of one that runs beside it.
     let is_own = |(_, alert): &(_, &alerting::Alert)| {
         alert.source.task == task.id || catalog.run(&alert.source.task).is_none()

@@ -3,7 +3,7 @@
 
 use crate::host::Host;
 use limits::process::Process;
-use shard::entry::{Other, Tick};
+use shard::entry::{AuxiliaryEntry, Tick};
 use shard::queue::Job;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -84,7 +84,7 @@ async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     if !crate::interruption::log(host, &replica).await {
         return;
     }
-    if let Err(why) = replica.log_other(|clock| Other::Tick(Tick { clock, idle })).await {
+    if let Err(why) = replica.log_other(|clock| AuxiliaryEntry::Tick(Tick { clock, idle })).await {
         tracing::debug!(shard, %why, "the tick of a shard was not logged; retrying");
     }
 }

@@ -5,7 +5,7 @@ use crate::host::Host;
 use crate::membership::Membership;
 use alerting::Trial;
 use cluster::carrier::kind;
-use handler::trial::{Kind, Withheld};
+use handler::trial::{SideEffectKind, WithheldEffects};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub(crate) struct GetWithheld;
 
 impl Call for GetWithheld {
-    type Response = (BTreeMap<Kind, Withheld>, bool);
+    type Response = (BTreeMap<SideEffectKind, WithheldEffects>, bool);
     const ENVELOPE: Envelope = Envelope::Own(kind::WITHHELD);
 }
 
@@ -27,7 +27,10 @@ pub(crate) fn serve(host: &Arc<Host>) {
 }
 
 /// Also returns the names of the members that did not respond.
-pub async fn withheld(host: &Host, membership: &dyn Membership) -> (BTreeMap<Kind, Withheld>, Vec<String>) {
+pub async fn withheld(
+    host: &Host,
+    membership: &dyn Membership,
+) -> (BTreeMap<SideEffectKind, WithheldEffects>, Vec<String>) {
     let mut all = host.replicated.deliverer.gate().withheld();
     // Without a trial, no member has withheld anything.
     if host.catalog().trial() == Trial::None {

@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The effect of a command on the catalog, for its proposer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[deprecated = "RENAME Applied AppliedCommand"]
-pub struct Applied {
+pub struct AppliedCommand {
     /// Index of the command in the control group's log.
     pub index: u64,
     /// The task as it is now, if the command was about one.
@@ -22,7 +21,7 @@ pub struct Applied {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ProposeResponse {
     /// It was applied, or rejected by the catalog.
-    Done(Result<Applied, String>),
+    Done(Result<AppliedCommand, String>),
     /// The receiver is not the leader. Carries a leader hint.
     NotLeader(Option<MemberId>),
     /// It was not accepted; retry.
@@ -102,8 +101,7 @@ pub enum Order {
 
 /// The state that a change must reach before the caller continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[deprecated = "RENAME Settled SettleStage"]
-pub enum Settled {
+pub enum SettleStage {
     /// It applies to all points written from now on.
     InForce,
     /// All earlier entries are processed, and their events are published.

@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 use bytes::{Buf, Bytes};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[deprecated = "RENAME Torn DecodeError"]
-pub enum Torn {
+pub enum DecodeError {
     #[error("it ends too early")]
     Short,
     #[error("{0} bytes follow its end")]
@@ -23,7 +22,7 @@ pub trait Encode {
 }
 
 pub trait Decode: Sized {
-    fn decode_from(reader: &mut Reader) -> Result<Self, Torn>;
+    fn decode_from(reader: &mut Reader) -> Result<Self, DecodeError>;
 }
 
 /// Reads from a buffer. Contents are returned as slices of it, never copied.
@@ -37,14 +36,14 @@ impl Reader {
     }
 
     /// Reads the version byte, and fails if it is not `wanted`.
-    pub fn version(&mut self, wanted: u8) -> Result<(), Torn> {
+    pub fn version(&mut self, wanted: u8) -> Result<(), DecodeError> {
         let found = u8::decode_from(self)?;
-        if found == wanted { Ok(()) } else { Err(Torn::Version { found, wanted }) }
+        if found == wanted { Ok(()) } else { Err(DecodeError::Version { found, wanted }) }
     }
 
-    pub fn slice(&mut self, len: usize) -> Result<Bytes, Torn> {
+    pub fn slice(&mut self, len: usize) -> Result<Bytes, DecodeError> {
         if self.bytes.len() < len {
-            return Err(Torn::Short);
+            return Err(DecodeError::Short);
         }
         Ok(self.bytes.split_to(len))
     }
@@ -54,16 +53,16 @@ impl Reader {
     }
 
     /// Fails if bytes are left.
-    pub fn end(&self) -> Result<(), Torn> {
-        if self.bytes.is_empty() { Ok(()) } else { Err(Torn::Long(self.bytes.len())) }
+    pub fn end(&self) -> Result<(), DecodeError> {
+        if self.bytes.is_empty() { Ok(()) } else { Err(DecodeError::Long(self.bytes.len())) }
     }
 
     /// Reads a number of items. Fails if the remaining bytes cannot hold that many.
-    pub fn count(&mut self, bytes_each: usize) -> Result<usize, Torn> {
+    pub fn count(&mut self, bytes_each: usize) -> Result<usize, DecodeError> {
         let count = u32::decode_from(self)? as usize;
         match count.checked_mul(bytes_each) {
             Some(bytes) if bytes <= self.bytes.len() => Ok(count),
-            _ => Err(Torn::Short),
+            _ => Err(DecodeError::Short),
         }
     }
 }
@@ -81,8 +80,8 @@ impl Encode for u8 {
 }
 
 impl Decode for u8 {
-    fn decode_from(reader: &mut Reader) -> Result<u8, Torn> {
-        reader.bytes.try_get_u8().map_err(|_| Torn::Short)
+    fn decode_from(reader: &mut Reader) -> Result<u8, DecodeError> {
+        reader.bytes.try_get_u8().map_err(|_| DecodeError::Short)
     }
 }
 
@@ -93,18 +92,18 @@ impl Encode for bool {
 }
 
 impl Decode for bool {
-    fn decode_from(reader: &mut Reader) -> Result<bool, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<bool, DecodeError> {
         match u8::decode_from(reader)? {
             0 => Ok(false),
             1 => Ok(true),
-            _ => Err(Torn::Wrong("a flag is neither 0 nor 1")),
+            _ => Err(DecodeError::Wrong("a flag is neither 0 nor 1")),
         }
     }
 }
 
 impl Decode for u32 {
-    fn decode_from(reader: &mut Reader) -> Result<u32, Torn> {
-        reader.bytes.try_get_u32_le().map_err(|_| Torn::Short)
+    fn decode_from(reader: &mut Reader) -> Result<u32, DecodeError> {
+        reader.bytes.try_get_u32_le().map_err(|_| DecodeError::Short)
     }
 }
 
@@ -115,8 +114,8 @@ impl Encode for u64 {
 }
 
 impl Decode for u64 {
-    fn decode_from(reader: &mut Reader) -> Result<u64, Torn> {
-        reader.bytes.try_get_u64_le().map_err(|_| Torn::Short)
+    fn decode_from(reader: &mut Reader) -> Result<u64, DecodeError> {
+        reader.bytes.try_get_u64_le().map_err(|_| DecodeError::Short)
     }
 }
 
@@ -128,7 +127,7 @@ impl Encode for Bytes {
 }
 
 impl Decode for Bytes {
-    fn decode_from(reader: &mut Reader) -> Result<Bytes, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<Bytes, DecodeError> {
         let len = u32::decode_from(reader)? as usize;
         reader.slice(len)
     }
@@ -144,7 +143,7 @@ impl<T: Encode> Encode for Option<T> {
 }
 
 impl<T: Decode> Decode for Option<T> {
-    fn decode_from(reader: &mut Reader) -> Result<Option<T>, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<Option<T>, DecodeError> {
         Ok(if bool::decode_from(reader)? { Some(T::decode_from(reader)?) } else { None })
     }
 }
@@ -159,7 +158,7 @@ impl Encode for BTreeSet<u64> {
 }
 
 impl Decode for BTreeSet<u64> {
-    fn decode_from(reader: &mut Reader) -> Result<BTreeSet<u64>, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<BTreeSet<u64>, DecodeError> {
         let count = reader.count(8)?;
         (0..count).map(|_| u64::decode_from(reader)).collect()
     }
@@ -175,7 +174,7 @@ impl Encode for Vec<BTreeSet<u64>> {
 }
 
 impl Decode for Vec<BTreeSet<u64>> {
-    fn decode_from(reader: &mut Reader) -> Result<Vec<BTreeSet<u64>>, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<Vec<BTreeSet<u64>>, DecodeError> {
         let count = reader.count(4)?;
         (0..count).map(|_| BTreeSet::decode_from(reader)).collect()
     }

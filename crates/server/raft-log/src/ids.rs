@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use crate::codec::{Decode, Encode, Reader, Torn};
+use crate::codec::{Decode, DecodeError, Encode, Reader};
 use crate::{Error, MemberId};
 
 /// Identifies an entry of a group's log. There is at most one leader in a term, so the two numbers are
@@ -77,8 +77,7 @@ pub struct Proposal {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Committed CommittedEntry"]
-pub struct Committed {
+pub struct CommittedEntry {
     pub id: EntryId,
     pub content: Content,
 }
@@ -98,7 +97,7 @@ const FORMAT: u8 = 1;
 
 fn decode<T: Decode>(what: &'static str, bytes: &Bytes) -> Result<T, Error> {
     let mut reader = Reader::new(bytes.clone());
-    let read = |reader: &mut Reader| -> Result<T, Torn> {
+    let read = |reader: &mut Reader| -> Result<T, DecodeError> {
         reader.version(FORMAT)?;
         let value = T::decode_from(reader)?;
         reader.end()?;
@@ -115,7 +114,7 @@ impl Encode for EntryId {
 }
 
 impl Decode for EntryId {
-    fn decode_from(reader: &mut Reader) -> Result<EntryId, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<EntryId, DecodeError> {
         Ok(EntryId { term: u64::decode_from(reader)?, index: u64::decode_from(reader)? })
     }
 }
@@ -129,7 +128,7 @@ impl Encode for Membership {
 }
 
 impl Decode for Membership {
-    fn decode_from(reader: &mut Reader) -> Result<Membership, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<Membership, DecodeError> {
         let id = Option::decode_from(reader)?;
         let voters: Vec<BTreeSet<MemberId>> = Vec::decode_from(reader)?;
         let learners = BTreeSet::decode_from(reader)?;
@@ -145,7 +144,7 @@ impl Encode for Position {
 }
 
 impl Decode for Position {
-    fn decode_from(reader: &mut Reader) -> Result<Position, Torn> {
+    fn decode_from(reader: &mut Reader) -> Result<Position, DecodeError> {
         Ok(Position { id: EntryId::decode_from(reader)?, membership: Bytes::decode_from(reader)? })
     }
 }

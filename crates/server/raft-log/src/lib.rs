@@ -5,7 +5,7 @@ pub mod codec;
 mod ids;
 pub mod record;
 
-pub use ids::{Committed, Content, EntryId, Membership, Position, Proposal};
+pub use ids::{CommittedEntry, Content, EntryId, Membership, Position, Proposal};
 pub use record::read_committed;
 
 pub type MemberId = u64;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::codec::{Decode, Reader, Torn};
-use crate::{Committed, Content, EntryId, Error, Membership, Proposal};
+use crate::codec::{Decode, DecodeError, Reader};
+use crate::{CommittedEntry, Content, EntryId, Error, Membership, Proposal};
 
 /// Set in the kind of every record. The other bits identify its content.
 pub const RECORD_KIND: u8 = 0x80;
@@ -25,7 +25,7 @@ pub enum Body {
 
 impl Body {
     /// `content` is [`BLANK`], [`PROPOSAL`] or [`MEMBERSHIP`], and `kind` is that of a proposal.
-    pub fn decode(content: u8, kind: u8, bytes: Bytes) -> Result<Body, Torn> {
+    pub fn decode(content: u8, kind: u8, bytes: Bytes) -> Result<Body, DecodeError> {
         match content {
             BLANK => Ok(Body::Blank),
             PROPOSAL => Ok(Body::Proposal(Proposal { kind, bytes })),
@@ -35,7 +35,7 @@ impl Body {
                 reader.end()?;
                 Ok(Body::Membership(membership))
             }
-            _ => Err(Torn::Wrong("an entry has content of an unknown kind")),
+            _ => Err(DecodeError::Wrong("an entry has content of an unknown kind")),
         }
     }
 }
@@ -49,14 +49,14 @@ pub fn header(content: u8, proposal: u8, term: u64) -> [u8; HEADER] {
     header
 }
 
-pub fn read(record: store::Entry) -> Result<(EntryId, Body), Torn> {
+pub fn read(record: store::Entry) -> Result<(EntryId, Body), DecodeError> {
     let (id, content, kind, bytes) = open(record)?;
     Ok((id, Body::decode(content, kind, bytes)?))
 }
 
 /// Decodes a record of a group's log. The caller must know that it is committed, because others may still be
 /// replaced.
-pub fn read_committed(record: store::Entry) -> Result<Committed, Error> {
+pub fn read_committed(record: store::Entry) -> Result<CommittedEntry, Error> {
     let (id, body) =
         read(record).map_err(|torn| Error::Torn { what: "an entry of the log", why: torn.to_string() })?;
 
@@ -65,16 +65,16 @@ pub fn read_committed(record: store::Entry) -> Result<Committed, Error> {
         Body::Proposal(proposal) => Content::Proposal(proposal),
         Body::Membership(members) => Content::Membership(Membership { id: Some(id), ..members }.encode()),
     };
-    Ok(Committed { id, content })
+    Ok(CommittedEntry { id, content })
 }
 
-pub fn read_id(record: store::Entry) -> Result<EntryId, Torn> {
+pub fn read_id(record: store::Entry) -> Result<EntryId, DecodeError> {
     open(record).map(|(id, ..)| id)
 }
 
-fn open(record: store::Entry) -> Result<(EntryId, u8, u8, Bytes), Torn> {
+fn open(record: store::Entry) -> Result<(EntryId, u8, u8, Bytes), DecodeError> {
     if record.kind & RECORD_KIND == 0 {
-        return Err(Torn::Wrong("the record was not written by Raft"));
+        return Err(DecodeError::Wrong("the record was not written by Raft"));
     }
 
     let mut reader = Reader::new(record.bytes);

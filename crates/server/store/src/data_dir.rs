@@ -93,7 +93,7 @@ impl DataDir {
     /// # Errors
     /// [`Error::Io`] and [`Error::DiskFull`].
     pub fn begin_migration(&self) -> Result<PathBuf> {
-        let staging = self.alone_dir();
+        let staging = self.isolation_dir();
         remove_dir(&staging)?;
         files::create_dir(&staging)?;
         Ok(staging)
@@ -159,8 +159,7 @@ impl DataDir {
     }
 
     /// The nested data directory that an isolated member uses while it continues without quorum.
-    #[deprecated = "RENAME alone_dir isolation_dir"]
-    pub fn alone_dir(&self) -> PathBuf {
+    pub fn isolation_dir(&self) -> PathBuf {
         self.path.join(ISOLATION)
     }
 
@@ -171,7 +170,7 @@ impl DataDir {
     /// [`Error::Io`] and [`Error::DiskFull`].
     pub fn replace_at_next_open(&self) -> Result<()> {
         remove_dir(&self.path.join(REPLACED))?;
-        files::replace(&self.alone_dir().join(REPLACES), b"")
+        files::replace(&self.isolation_dir().join(REPLACES), b"")
     }
 
     /// Holds the bytes of skipped log entries, which must not be processed.

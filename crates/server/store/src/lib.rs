@@ -19,6 +19,6 @@ pub use data_dir::DataDir;
 pub use error::{Error, Result};
 pub use files::free_bytes;
 pub use format::Format;
-pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, Sync, Torn};
+pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, Sync, TornTail};
 pub use marks::{Mark, Marks};
 pub use state::{Batch, Family, State};

@@ -41,7 +41,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub use self::index::Bounds;
 pub use self::read::{Entry, Reader};
-pub use self::recover::{Recovery, Torn};
+pub use self::recover::{Recovery, TornTail};
 pub use self::stats::LogStats;
 
 use self::call::{Call, Queue, STAGE_MAX};

@@ -122,7 +122,7 @@ fn other_files_may_share_the_directory() {
 fn a_text_log_stays_in_place_when_the_data_is_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let data = DataDir::open(dir.path()).unwrap();
-    for directory in [data.log_dir(), data.alone_dir().join("log")] {
+    for directory in [data.log_dir(), data.isolation_dir().join("log")] {
         fs::create_dir_all(directory).unwrap();
     }
     for name in ["kapacitor.log", "0000000001.seg"] {

@@ -5,7 +5,7 @@ mod profile;
 mod signature;
 
 use credentials::{Cache, Credentials, RoleKeys, STS};
-use http_client::{Fetched, Tls, fetch};
+use http_client::{FetchedResponse, Tls, fetch};
 use jiff::Timestamp;
 use limits::Failure;
 use reqwest::{Client, Url};
@@ -94,8 +94,7 @@ impl Aws {
     }
 
     /// Calls an action, and returns the XML of the response.
-    #[deprecated = "RENAME ask call"]
-    pub async fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
+    pub async fn call(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
         let mut keys = self.credentials.get(&self.client).await.map_err(Failure::Permanent)?;
         if let Some((role, cache)) = &self.role {
             keys = cache.get(self.assume(role, &keys)).await.map_err(Failure::Permanent)?;
@@ -133,7 +132,7 @@ impl Aws {
     }
 }
 
-fn text(response: &Fetched) -> Result<String, Failure> {
+fn text(response: &FetchedResponse) -> Result<String, Failure> {
     let text = String::from_utf8_lossy(&response.body).into_owned();
     if response.status == 200 {
         return Ok(text);

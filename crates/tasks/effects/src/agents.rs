@@ -75,8 +75,7 @@ impl Agents {
     }
 
     /// Requests the info of all agents. Those that do not respond are retried when a task needs them.
-    #[deprecated = "RENAME ask_all refresh_all"]
-    pub async fn ask_all(&self) {
+    pub async fn refresh_all(&self) {
         self.refresh_info(self.configured.iter()).await;
         for (function, info) in &self.known() {
             let Err(why) = info else { continue };
@@ -157,10 +156,10 @@ mod tests {
         let starts = || std::fs::read(&starts).expect("it was started").len();
         assert!((1..10).contains(&starts()), "{}", starts());
 
-        agents.ask_all().await;
+        agents.refresh_all().await;
         // The last known info is kept while the agent cannot be started.
         std::fs::remove_file(&program).expect("it is there");
-        agents.ask_all().await;
+        agents.refresh_all().await;
         assert!(agents.known()["f"].is_ok());
     }
 }

@@ -4,7 +4,7 @@
 use crate::lanes::{bytes, is_post};
 use crate::{Effects, influx, posts};
 use model::Name;
-use pipeline::node::{Answer, Call, Influx, Request};
+use pipeline::node::{Call, Influx, NodeResponse, Request};
 use pipeline::nodes::{autoscale, http_post};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -103,13 +103,13 @@ impl Effects {
         match &call.request {
             Request::Post { .. } => {
                 self.report_error(call, format!("{}: {why}", posts::FAILED), String::new());
-                self.respond(call, true, http_post::answer_bytes(0, &[])).await;
+                self.respond(call, true, http_post::encode_response(0, &[])).await;
             }
             Request::Influx { what, .. } => {
                 self.respond(call, true, influx::refusal(what, why)).await;
             }
             Request::Scale { .. } => {
-                self.respond(call, true, autoscale::answer_bytes(&Err(why.to_owned()))).await;
+                self.respond(call, true, autoscale::encode_response(&Err(why.to_owned()))).await;
             }
             // Never rejected: their nodes bound the queue.
             Request::Agent { .. } => {}
@@ -128,7 +128,7 @@ impl Effects {
         let task = call.task.clone();
         let node = call.node.clone();
         let call = (identity.index, identity.sequence);
-        let logged = home.log_response(identity.shard, Answer { task, node, call, last, bytes }).await;
+        let logged = home.log_response(identity.shard, NodeResponse { task, node, call, last, bytes }).await;
 
         if let Err(why) = &logged {
             tracing::debug!(shard = identity.shard, %why, "the response to a call could not be logged");

@@ -1,7 +1,7 @@
 //! The configured InfluxDB clusters.
 
-use crate::lanes::Unwritten;
-use influx::{Answer, Cluster, Error, Reachable, Room, Write};
+use crate::lanes::WriteBacklog;
+use influx::{Cluster, Error, MemoryAllowance, QueryResponse, Reachability, Write};
 use limits::{Failure, MemoryBudget, MemoryPlan, Share, permanent};
 use parking_lot::Mutex;
 use pipeline::node::Influx;
@@ -22,15 +22,13 @@ const UNCOUNTED_RESPONSE_BYTES: usize = 4 << 20;
 const UNCOUNTED_BUDGET_DIVISOR: usize = 64;
 
 pub struct Clusters {
-    by_name: BTreeMap<String, Named>,
+    by_name: BTreeMap<String, NamedCluster>,
     default: String,
     /// The memory budget for the responses of all InfluxDBs, until they are logged or written.
-    #[deprecated = "RENAME answers response_budget"]
-    pub answers: Arc<MemoryBudget>,
+    pub response_budget: Arc<MemoryBudget>,
 }
 
-#[deprecated = "RENAME Named NamedCluster"]
-pub struct Named {
+pub struct NamedCluster {
     pub cluster: Cluster,
     pub queries: Semaphore,
     response_budget: Arc<MemoryBudget>,
@@ -79,8 +77,7 @@ pub fn failure(error: Error) -> Failure {
 }
 
 /// A memory allowance for one response, whose first `free` bytes are not counted.
-#[deprecated = "RENAME room response_allowance"]
-pub fn room(budget: &Arc<MemoryBudget>, free: usize) -> Room {
+pub fn response_allowance(budget: &Arc<MemoryBudget>, free: usize) -> MemoryAllowance {
     let mut share = budget.reserve();
     let free = free.min(share.bytes_max() / UNCOUNTED_BUDGET_DIVISOR);
     Box::new(move |bytes| {
@@ -99,15 +96,15 @@ pub fn room(budget: &Arc<MemoryBudget>, free: usize) -> Room {
 impl Clusters {
     /// `default` is the name of the one for scripts that name none.
     pub fn new(default: String) -> Clusters {
-        Clusters { by_name: BTreeMap::new(), default, answers: response_budget() }
+        Clusters { by_name: BTreeMap::new(), default, response_budget: response_budget() }
     }
 
     pub fn add(&mut self, name: String, cluster: Cluster, subscriptions: Option<Subscriptions>) {
         let queries = Semaphore::new(QUERIES_MAX);
-        let named = Named {
+        let named = NamedCluster {
             cluster,
             queries,
-            response_budget: self.answers.clone(),
+            response_budget: self.response_budget.clone(),
             subscriptions,
             subscribed: AtomicUsize::default(),
             subscription_problems: Mutex::default(),
@@ -118,17 +115,17 @@ impl Clusters {
         self.by_name.insert(name, named);
     }
 
-    pub fn get(&self, name: &str) -> Option<&Named> {
+    pub fn get(&self, name: &str) -> Option<&NamedCluster> {
         self.by_name.get(name)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&String, &Named)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &NamedCluster)> {
         self.by_name.iter()
     }
 
     /// The state of each InfluxDB as this member sees it. `unwritten` holds the queued points, by the name used in scripts.
-    pub fn views(&self, unwritten: &BTreeMap<String, Unwritten>) -> Vec<InfluxView> {
-        let view = |(name, named): (&String, &Named)| {
+    pub fn views(&self, unwritten: &BTreeMap<String, WriteBacklog>) -> Vec<InfluxView> {
+        let view = |(name, named): (&String, &NamedCluster)| {
             let mut view = InfluxView {
                 name: name.clone(),
                 points_written: named.points_written.load(Relaxed),
@@ -138,7 +135,7 @@ impl Clusters {
                 ..InfluxView::default()
             };
 
-            if let Some(Reachable { answers: is_reachable, since }) = named.cluster.reachable() {
+            if let Some(Reachability { is_reachable, since }) = named.cluster.reachable() {
                 view.answers = Some(is_reachable);
                 let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
                 view.since = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
@@ -159,7 +156,7 @@ impl Clusters {
         self.by_name.values().flat_map(|named| named.subscription_problems.lock().clone()).collect()
     }
 
-    pub fn find(&self, name: &str) -> Result<&Named, Failure> {
+    pub fn find(&self, name: &str) -> Result<&NamedCluster, Failure> {
         let name = if name.is_empty() { &self.default } else { name };
         self.by_name.get(name).ok_or_else(|| {
             if self.by_name.is_empty() {
@@ -171,15 +168,14 @@ impl Clusters {
     }
 }
 
-impl Named {
-    #[deprecated = "RENAME ask query"]
-    pub async fn ask(&self, what: &Influx) -> Result<Answer, Error> {
-        Ok(self.limited(replay::past::ask(&self.cluster, what).await?))
+impl NamedCluster {
+    pub async fn query(&self, what: &Influx) -> Result<QueryResponse, Error> {
+        Ok(self.limited(replay::past::send_query(&self.cluster, what).await?))
     }
 
     /// Applies the memory limit to a response.
-    pub fn limited(&self, response: Answer) -> Answer {
-        response.with_room(room(&self.response_budget, UNCOUNTED_RESPONSE_BYTES))
+    pub fn limited(&self, response: QueryResponse) -> QueryResponse {
+        response.with_allowance(response_allowance(&self.response_budget, UNCOUNTED_RESPONSE_BYTES))
     }
 
     /// Makes one write attempt.

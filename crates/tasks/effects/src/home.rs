@@ -1,7 +1,7 @@
 //! What side effects need from the server that runs their tasks. They send it requests, because the server owns them.
 
 use limits::{Failure, transient};
-use pipeline::node::{Answer, Write};
+use pipeline::node::{NodeResponse, Write};
 use pipeline::task::Task;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -10,8 +10,7 @@ type Reply = oneshot::Sender<Result<(), Failure>>;
 
 pub enum ServerRequest {
     /// Logs the response to a call in a shard that this member leads.
-    #[deprecated = "RENAME LogAnswer LogResponse"]
-    LogAnswer { shard: u32, answer: Answer, reply: Reply },
+    LogResponse { shard: u32, answer: NodeResponse, reply: Reply },
     /// Writes loopback points, once for each identity.
     Write { write: Arc<Write>, identity: (u64, u64), reply: Reply },
 }
@@ -37,8 +36,8 @@ impl Home {
         *self.stopping.borrow()
     }
 
-    pub(crate) async fn log_response(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
-        self.request(|reply| ServerRequest::LogAnswer { shard, answer, reply }).await
+    pub(crate) async fn log_response(&self, shard: u32, answer: NodeResponse) -> Result<(), Failure> {
+        self.request(|reply| ServerRequest::LogResponse { shard, answer, reply }).await
     }
 
     pub(crate) async fn write_back(&self, write: &Arc<Write>, identity: (u64, u64)) -> Result<(), Failure> {

@@ -4,13 +4,13 @@ pub mod merge;
 pub mod parts;
 
 use crate::Effects;
-use crate::clusters::{Clusters, Named, QUERIES_MAX};
+use crate::clusters::{Clusters, NamedCluster, QUERIES_MAX};
 use futures::future::join_all;
-use influx::{Answer, Error};
+use influx::{Error, QueryResponse};
 use limits::Backoff;
 use parts::Parts;
 use pipeline::node::{Call, Influx};
-use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
+use pipeline::nodes::influxdb_out::{RejectedPoints, encode_response};
 use pipeline::nodes::query::response::{End, Part};
 use replay::past::of_series;
 use shard::entry::POINTS_BYTES_MAX;
@@ -37,7 +37,7 @@ pub fn refusal(what: &Influx, why: &str) -> Vec<u8> {
     match what {
         Influx::Select { .. } | Influx::Flux { .. } => failed(why),
         Influx::Write { .. } | Influx::CreateDatabase { .. } | Influx::Dropped { .. } => {
-            answer_bytes(&Err(Refused::all(why.to_owned())))
+            encode_response(&Err(RejectedPoints::all(why.to_owned())))
         }
     }
 }
@@ -52,7 +52,7 @@ fn encode(part: &Part) -> Result<Vec<u8>, Error> {
     if bytes.len() <= POINTS_BYTES_MAX {
         Ok(bytes)
     } else {
-        Err(Error::Answer(format!("one row has more than {} MB", POINTS_BYTES_MAX >> 20)))
+        Err(Error::InvalidResponse(format!("one row has more than {} MB", POINTS_BYTES_MAX >> 20)))
     }
 }
 
@@ -93,7 +93,7 @@ impl Effects {
             Influx::Select { .. } | Influx::Flux { .. } => {
                 Part { first: true, series: Vec::new(), end: End::Done }.encode()
             }
-            _ => answer_bytes(&Ok(())),
+            _ => encode_response(&Ok(())),
         };
 
         // `withholds` records each call. The caller has already recorded the first.
@@ -103,14 +103,14 @@ impl Effects {
         join_all(calls.iter().map(|call| self.respond(call, true, response.clone()))).await;
     }
 
-    async fn query(&self, call: &Call, named: &Named, what: &Influx) {
+    async fn query(&self, call: &Call, named: &NamedCluster, what: &Influx) {
         if named.queries.available_permits() < QUERIES_MAX {
             tokio::time::sleep(JITTER.mul_f64(rand::random())).await;
         }
 
         // The semaphore is never closed.
         let Ok(_permit) = named.queries.acquire().await else { return };
-        let read = match named.ask(what).await {
+        let read = match named.query(what).await {
             Ok(response) => self.log_response(call, response).await,
             Err(error) => Err(error),
         };
@@ -122,7 +122,7 @@ impl Effects {
     }
 
     /// Logs the rows of a response as they arrive.
-    async fn log_response(&self, call: &Call, mut response: Answer) -> Result<(), Error> {
+    async fn log_response(&self, call: &Call, mut response: QueryResponse) -> Result<(), Error> {
         let mut part = Part { first: true, series: Vec::new(), end: End::More };
         let mut rows = 0;
         let mut bytes = 0;
@@ -136,7 +136,7 @@ impl Effects {
 
             if rows >= PART_ROWS || bytes >= PART_BYTES {
                 // Backpressure: the shard may be slower than InfluxDB.
-                self.outlet.wait_for_room().await;
+                self.outlet.wait_for_capacity().await;
                 if !self.respond(call, false, encode(&part)?).await {
                     return Ok(());
                 }
@@ -161,14 +161,14 @@ impl Effects {
             let has_moved = || pending.iter().any(|(call, before)| term(call) != *before);
             let written = match merge::request(&calls).await {
                 Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
-                Err(why) => WriteOutcome::Done(Err(Refused::all(why.into()))),
+                Err(why) => WriteOutcome::Done(Err(RejectedPoints::all(why.into()))),
             };
 
             match written {
                 WriteOutcome::Done(outcome) => {
                     let outcomes = calls.iter().zip(merge::outcomes(&calls, outcome));
                     join_all(
-                        outcomes.map(|(call, outcome)| self.respond(call, true, answer_bytes(&outcome))),
+                        outcomes.map(|(call, outcome)| self.respond(call, true, encode_response(&outcome))),
                     )
                     .await;
                     return;
@@ -206,7 +206,7 @@ impl Effects {
                     );
                     return WriteOutcome::Postponed;
                 }
-                Err(why) => return WriteOutcome::Done(Err(Refused::all(why.into()))),
+                Err(why) => return WriteOutcome::Done(Err(RejectedPoints::all(why.into()))),
             };
 
             match named.write(part).await {
@@ -238,7 +238,7 @@ impl Effects {
 
 /// How the attempts at a write ended.
 enum WriteOutcome {
-    Done(Result<(), Refused>),
+    Done(Result<(), RejectedPoints>),
     /// The shard of one of the calls was started or stopped on this member in the meantime.
     ShardMoved,
     /// The points stay in their node's state, for the next process.

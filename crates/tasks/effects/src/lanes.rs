@@ -43,8 +43,7 @@ pub struct Lane {
 
 /// Points queued for an InfluxDB.
 #[derive(Clone, Copy, Debug, Default)]
-#[deprecated = "RENAME Unwritten WriteBacklog"]
-pub struct Unwritten {
+pub struct WriteBacklog {
     pub points: u64,
     /// Compressed.
     pub bytes: u64,
@@ -101,8 +100,8 @@ impl Lanes {
     }
 
     /// The points not yet written to InfluxDB, by the cluster name used in scripts.
-    pub fn unwritten(&self) -> BTreeMap<String, Unwritten> {
-        let mut found: BTreeMap<String, Unwritten> = BTreeMap::new();
+    pub fn unwritten(&self) -> BTreeMap<String, WriteBacklog> {
+        let mut found: BTreeMap<String, WriteBacklog> = BTreeMap::new();
         let mut add = |call: &Call, tried_for: Duration| {
             if let Request::Influx { cluster, what: Influx::Write { points, lines, .. } } = &call.request {
                 let unwritten = found.entry(cluster.clone()).or_default();

@@ -110,9 +110,8 @@ impl Effects {
     }
 
     /// Waits until the loopback backlog has capacity.
-    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
-    pub async fn wait_for_room(&self) {
-        self.backlog.wait_for_room().await;
+    pub async fn wait_for_capacity(&self) {
+        self.backlog.wait_for_capacity().await;
     }
 
     /// Upgrades `clusters` if they still belong to the current configuration.

@@ -10,8 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 pub const EVENTS_MAX: usize = 1000;
 
 /// A message to the publisher. Messages must take effect in order.
-#[deprecated = "RENAME Published PublisherMessage"]
-pub enum Published {
+pub enum PublisherMessage {
     /// Events of one shard, in order.
     Events(Events),
     /// Follows all events that it covers.
@@ -42,7 +41,7 @@ impl Drop for Reservation {
 
 /// The sending end, used by the shard threads.
 pub struct Outlet {
-    publisher: mpsc::Sender<Published>,
+    publisher: mpsc::Sender<PublisherMessage>,
     /// Counts events as well as points: writers wait for both.
     backlog: Arc<Backlog>,
     /// One permit per byte of events in transit. The publisher never waits for capacity, so a shard thread can safely block
@@ -52,15 +51,18 @@ pub struct Outlet {
 }
 
 impl Outlet {
-    pub fn new(publisher: mpsc::Sender<Published>, backlog: Arc<Backlog>, events_bytes_max: usize) -> Outlet {
+    pub fn new(
+        publisher: mpsc::Sender<PublisherMessage>,
+        backlog: Arc<Backlog>,
+        events_bytes_max: usize,
+    ) -> Outlet {
         let permits_max = u32::try_from(events_bytes_max).unwrap_or(u32::MAX).max(1);
         Outlet { publisher, backlog, permits: Arc::new(Semaphore::new(permits_max as usize)), permits_max }
     }
 
     /// Waits until the backlog of the shard threads and the publisher has capacity.
-    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
-    pub async fn wait_for_room(&self) {
-        self.backlog.wait_for_room().await;
+    pub async fn wait_for_capacity(&self) {
+        self.backlog.wait_for_capacity().await;
     }
 
     /// Sends the events of one shard. Blocks while too many are in transit.
@@ -82,12 +84,12 @@ impl Outlet {
             piece.reservation._permit =
                 futures::executor::block_on(self.permits.clone().acquire_many_owned(permits)).ok();
             // The publisher ends when the server does.
-            let _ = self.publisher.blocking_send(Published::Events(piece));
+            let _ = self.publisher.blocking_send(PublisherMessage::Events(piece));
         }
     }
 
     /// Sends a checkpoint, after the events that it covers.
     pub fn checkpoint(&self, checkpoint: Checkpoint) {
-        let _ = self.publisher.blocking_send(Published::Checkpoint(checkpoint));
+        let _ = self.publisher.blocking_send(PublisherMessage::Checkpoint(checkpoint));
     }
 }

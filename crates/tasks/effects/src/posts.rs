@@ -1,10 +1,10 @@
 //! The requests of `httpPost` nodes.
 
 use crate::Effects;
-use handler::http::{Post, Posted, post};
+use handler::http::{Post, PostResponse, post};
 use pipeline::logfmt::pair;
 use pipeline::node::{Call, Request};
-use pipeline::nodes::http_post::{TIMEOUT, answer_bytes};
+use pipeline::nodes::http_post::{TIMEOUT, encode_response};
 use std::time::Duration;
 
 /// Kapacitor's log message for a failed POST.
@@ -16,7 +16,7 @@ impl Effects {
         if let Some((message, pairs)) = failure {
             self.report_error(call, message, pairs);
         }
-        self.respond(call, true, answer_bytes(status, &[])).await;
+        self.respond(call, true, encode_response(status, &[])).await;
     }
 
     /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the log message and its
@@ -45,8 +45,8 @@ impl Effects {
         };
 
         match post(&self.clients, request).await {
-            Ok(Posted { status, .. }) if (200..300).contains(&status) => (status, None),
-            Ok(Posted { status, body }) => {
+            Ok(PostResponse { status, .. }) if (200..300).contains(&status) => (status, None),
+            Ok(PostResponse { status, body }) => {
                 let why = if *capture {
                     String::from_utf8_lossy(&body).into_owned()
                 } else {

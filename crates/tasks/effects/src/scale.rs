@@ -3,7 +3,7 @@
 use crate::Effects;
 use limits::{Failure, permanent};
 use pipeline::node::Call;
-use pipeline::nodes::autoscale::{Platform, Resource, answer_bytes};
+use pipeline::nodes::autoscale::{Platform, Resource, encode_response};
 use scaler::Scaler;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,7 +38,7 @@ impl Scalers {
             return Err(Failure::permanent(why));
         }
 
-        let table = platform.table();
+        let table = platform.section();
         let all: Vec<_> =
             self.sections.iter().filter(|((section_platform, _), _)| *section_platform == platform).collect();
         let named = all.iter().find(|((_, known), _)| known == id);
@@ -74,6 +74,6 @@ impl Effects {
             tracing::info!(task, node, %resource, old, new, "set the number of replicas");
         }
 
-        self.respond(call, true, answer_bytes(&outcome)).await;
+        self.respond(call, true, encode_response(&outcome)).await;
     }
 }

@@ -63,10 +63,10 @@ impl Effects {
             Source::Table(name) => {
                 sideload::table(&(self.home.find_table)(name).unwrap_or_default(), sideload)
             }
-            Source::Folder(path) => {
+            Source::Directory(path) => {
                 let path = path.clone();
                 let node = sideload.clone();
-                let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));
+                let read = tokio::task::spawn_blocking(move || sideload::directory(Path::new(&path), &node));
                 read.await.map_err(Failure::permanent)?.map_err(Failure::permanent)?
             }
             Source::Http { url, basic } => {

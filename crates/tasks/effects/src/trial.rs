@@ -1,7 +1,7 @@
 //! Decides which calls of nodes are side effects, and passes those to the trial's gate.
 
 use crate::Effects;
-use handler::trial::Kind;
+use handler::trial::SideEffectKind;
 use limits::Failure;
 use pipeline::node::{Call, Influx, Request};
 
@@ -13,10 +13,10 @@ impl Effects {
         }
 
         let effect = match &call.request {
-            Request::Post { body, .. } => Some((Kind::Post, format!("{} bytes", body.len()))),
-            Request::Scale { resource, change } => {
-                change.map(|(old, new)| (Kind::Scaling, format!("{resource} from {old} to {new} replicas")))
-            }
+            Request::Post { body, .. } => Some((SideEffectKind::Post, format!("{} bytes", body.len()))),
+            Request::Scale { resource, change } => change.map(|(old, new)| {
+                (SideEffectKind::Scaling, format!("{resource} from {old} to {new} replicas"))
+            }),
             Request::Influx { what, .. } => influx_effect(what),
             Request::Agent { .. } => None,
         };
@@ -35,22 +35,21 @@ impl Effects {
     }
 }
 
-fn influx_effect(what: &Influx) -> Option<(Kind, String)> {
+fn influx_effect(what: &Influx) -> Option<(SideEffectKind, String)> {
     match what {
         Influx::Write { db, rp, points, .. } => {
-            Some((Kind::Write, format!("points for {db}.{rp}: {points}")))
+            Some((SideEffectKind::Write, format!("points for {db}.{rp}: {points}")))
         }
         Influx::CreateDatabase { db, .. } => {
-            Some((Kind::Write, format!("the creation of the database {db}")))
+            Some((SideEffectKind::Write, format!("the creation of the database {db}")))
         }
         Influx::Select { query } => {
             let only_reads = influxql::parse(query).is_ok_and(|select| select.into.is_none());
-            (!only_reads).then(|| (Kind::Query, query.clone()))
+            (!only_reads).then(|| (SideEffectKind::Query, query.clone()))
         }
         // Its text may contain a token.
-        Influx::Flux { query, .. } => {
-            flux::may_have_effects(query).then(|| (Kind::Query, "a Flux query that may write".to_owned()))
-        }
+        Influx::Flux { query, .. } => flux::may_have_effects(query)
+            .then(|| (SideEffectKind::Query, "a Flux query that may write".to_owned())),
         Influx::Dropped { .. } => None,
     }
 }

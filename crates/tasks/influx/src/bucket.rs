@@ -43,6 +43,6 @@ impl Cluster {
         let response = http_client::beginning(self.send(&request).await?, RESPONSE_BYTES_MAX).await;
         let response: Value = serde_json::from_slice(&response).unwrap_or_default();
         let id = response["orgs"][0]["id"].as_str().map(str::to_owned);
-        id.ok_or_else(|| Error::Answer(format!("it names no organisation {name:?}")))
+        id.ok_or_else(|| Error::InvalidResponse(format!("it names no organisation {name:?}")))
     }
 }

@@ -38,15 +38,13 @@ pub struct Cluster {
     credentials: Credentials,
     timeout: Duration,
     pub(crate) gzip: bool,
-    reachable: Mutex<Option<Reachable>>,
+    reachable: Mutex<Option<Reachability>>,
 }
 
 /// Whether InfluxDB responded to the last request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Reachable Reachability"]
-pub struct Reachable {
-    #[deprecated = "RENAME answers is_reachable"]
-    pub answers: bool,
+pub struct Reachability {
+    pub is_reachable: bool,
     /// When that last changed.
     pub since: SystemTime,
 }
@@ -113,14 +111,14 @@ impl Cluster {
     }
 
     /// `None` before the first request.
-    pub fn reachable(&self) -> Option<Reachable> {
+    pub fn reachable(&self) -> Option<Reachability> {
         *self.reachable.lock()
     }
 
     fn note(&self, is_reachable: bool) {
         let mut reachable = self.reachable.lock();
-        if reachable.is_none_or(|before| before.answers != is_reachable) {
-            *reachable = Some(Reachable { answers: is_reachable, since: SystemTime::now() });
+        if reachable.is_none_or(|before| before.is_reachable != is_reachable) {
+            *reachable = Some(Reachability { is_reachable, since: SystemTime::now() });
         }
     }
 

@@ -35,12 +35,10 @@ pub enum Error {
     Query(String),
     /// The response is truncated, or not in InfluxDB's format.
     #[error("the response from InfluxDB is incomplete or malformed: {0}")]
-    #[deprecated = "RENAME Answer InvalidResponse"]
-    Answer(String),
+    InvalidResponse(String),
     /// There is no memory for the response.
     #[error("{0}")]
-    #[deprecated = "RENAME NoRoom OutOfMemory"]
-    NoRoom(String),
+    OutOfMemory(String),
 }
 
 /// The meaning of an error response. Its status alone is ambiguous, so this also depends on InfluxDB's message.
@@ -73,7 +71,10 @@ impl Error {
     /// True if the same request may succeed later.
     pub fn is_temporary(&self) -> bool {
         match self {
-            Error::Unreachable { .. } | Error::TimedOut { .. } | Error::Answer(_) | Error::NoRoom(_) => true,
+            Error::Unreachable { .. }
+            | Error::TimedOut { .. }
+            | Error::InvalidResponse(_)
+            | Error::OutOfMemory(_) => true,
             Error::Refused { kind, .. } => *kind == RefusalKind::Transient,
             Error::Settings(_) | Error::Query(_) => false,
         }

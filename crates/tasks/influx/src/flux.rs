@@ -4,7 +4,7 @@ use crate::cluster::Request;
 use crate::records::Records;
 use crate::series::Decode;
 use crate::table::Tables;
-use crate::{Answer, Cluster, Error, Series};
+use crate::{Cluster, Error, QueryResponse, Series};
 use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::json;
 use std::collections::VecDeque;
@@ -21,7 +21,7 @@ pub struct Flux<'a> {
 
 impl Cluster {
     /// Runs a Flux query. Each table becomes a series: its group key the tags, its other columns the fields.
-    pub async fn flux(&self, flux: Flux<'_>) -> Result<Answer, Error> {
+    pub async fn flux(&self, flux: Flux<'_>) -> Result<QueryResponse, Error> {
         let now = jiff::Timestamp::from_nanosecond(flux.now.into()).expect("all 64 bits are in range");
         let body = json!({
             "type": "flux",
@@ -37,7 +37,7 @@ impl Cluster {
             streamed: true,
             ..Request::post("/api/v2/query", &parameters)
         };
-        Ok(Answer::new(self.send(&request).await?, Csv::new(flux.now)))
+        Ok(QueryResponse::new(self.send(&request).await?, Csv::new(flux.now)))
     }
 }
 
@@ -53,7 +53,7 @@ impl Csv {
 
     /// Stops at the end of a series, because the memory that the rest takes may be far more than its text.
     fn read(&mut self, bytes: &mut &[u8], series: &mut VecDeque<Series>) -> Result<(), Error> {
-        while let Some(cells) = self.records.next(bytes).map_err(Error::Answer)? {
+        while let Some(cells) = self.records.next(bytes).map_err(Error::InvalidResponse)? {
             self.tables.record(&cells, series)?;
             // Without bytes, the next record would be the last.
             if bytes.is_empty() || !series.is_empty() {

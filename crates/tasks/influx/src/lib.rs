@@ -25,7 +25,7 @@ mod version;
 mod write;
 
 pub use bucket::Bucket;
-pub use cluster::{Cluster, Reachable, Settings};
+pub use cluster::{Cluster, Reachability, Settings};
 pub use credentials::Credentials;
 pub use destination::{Responder, address_of};
 pub use error::{Error, RefusalKind};
@@ -33,10 +33,10 @@ pub use flux::Flux;
 pub use http_client::Tls;
 pub use meta::{MetaNode, MetaUser};
 pub use quote::{name as quote_name, text as quote_text};
-pub use series::{Answer, Room, Series};
+pub use series::{MemoryAllowance, QueryResponse, Series};
 pub use subscriptions::{
-    Changes, Destinations, Existing, PREFIX as SUBSCRIPTION_PREFIX, Sent, Subscription, Wanted, changes,
-    is_selected,
+    Changes, DestinationStats, Destinations, Inventory, PREFIX as SUBSCRIPTION_PREFIX, Subscription,
+    SubscriptionSpec, changes, is_selected,
 };
 pub use version::Version;
 pub use write::Write;

@@ -3,7 +3,7 @@
 use crate::cluster::Request;
 use crate::results::{Results, Table};
 use crate::series::Decode;
-use crate::{Answer, Cluster, Error, Series, rows};
+use crate::{Cluster, Error, QueryResponse, Series, rows};
 use memchr::{memchr, memchr_iter, memchr2, memchr3};
 use model::TagSet;
 use serde_json::value::RawValue;
@@ -23,17 +23,17 @@ const SERIES_BYTES: usize = 200;
 
 impl Cluster {
     /// Runs one SELECT. `database` may be empty if the statement names it.
-    pub async fn query(&self, statement: &str, database: &str) -> Result<Answer, Error> {
+    pub async fn query(&self, statement: &str, database: &str) -> Result<QueryResponse, Error> {
         self.select(statement, database, Chunks::default()).await
     }
 
     /// Like [`Self::query`], but whole numbers become integers and keep all their digits. JSON does not distinguish them
     /// from floats without a fraction, so the caller must know the types.
-    pub async fn query_exact(&self, statement: &str, database: &str) -> Result<Answer, Error> {
+    pub async fn query_exact(&self, statement: &str, database: &str) -> Result<QueryResponse, Error> {
         self.select(statement, database, Chunks { integers: true, ..Chunks::default() }).await
     }
 
-    async fn select(&self, statement: &str, database: &str, chunks: Chunks) -> Result<Answer, Error> {
+    async fn select(&self, statement: &str, database: &str, chunks: Chunks) -> Result<QueryResponse, Error> {
         let parameters = [
             ("q", statement),
             ("db", database),
@@ -42,7 +42,7 @@ impl Cluster {
             ("chunk_size", PART_ROWS),
         ];
         let request = Request { streamed: true, ..Request::post("/query", &parameters) };
-        Ok(Answer::new(self.send(&request).await?, chunks))
+        Ok(QueryResponse::new(self.send(&request).await?, chunks))
     }
 }
 
@@ -76,7 +76,7 @@ impl Chunks {
         let results = Results::read(&self.text)?;
         self.partial = results.is_partial();
         for table in results.into_tables() {
-            let next = of_table(table, self.integers).map_err(Error::Answer)?;
+            let next = of_table(table, self.integers).map_err(Error::InvalidResponse)?;
             if let Some(mut last) = self.last.take() {
                 last.partial = last.name == next.name && last.tags == next.tags;
                 series.push_back(last);
@@ -108,7 +108,7 @@ impl Decode for Chunks {
         if self.text.len() + text.len() > CHUNK_BYTES_MAX {
             let limit = CHUNK_BYTES_MAX >> 20;
             let advice = "query fewer fields or a shorter time";
-            return Err(Error::Answer(format!("one part has more than {limit} MB; {advice}")));
+            return Err(Error::InvalidResponse(format!("one part has more than {limit} MB; {advice}")));
         }
 
         self.text.extend_from_slice(text);
@@ -125,7 +125,7 @@ impl Decode for Chunks {
     fn finish(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error> {
         self.read_chunk(series)?;
         if self.partial {
-            return Err(Error::Answer("it ends in the middle".to_owned()));
+            return Err(Error::InvalidResponse("it ends in the middle".to_owned()));
         }
         series.extend(self.last.take());
         Ok(())

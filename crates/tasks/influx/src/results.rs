@@ -41,7 +41,7 @@ impl<'a> Results<'a> {
     pub fn read(text: &'a [u8]) -> Result<Results<'a>, Error> {
         let mut read: Results<'_> = serde_json::from_slice(text).map_err(|error| {
             let beginning = shorten(&String::from_utf8_lossy(text));
-            Error::Answer(format!("{error}, in {beginning:?}"))
+            Error::InvalidResponse(format!("{error}, in {beginning:?}"))
         })?;
         let reported = read.results.iter_mut().find_map(|statement| statement.error.take());
         match read.error.take().or(reported) {

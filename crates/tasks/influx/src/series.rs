@@ -85,15 +85,13 @@ pub(crate) trait Decode: Send {
 }
 
 /// Checks whether a response may use the given total of bytes. The error gives the reason if not.
-#[deprecated = "RENAME Room MemoryAllowance"]
-pub type Room = Box<dyn FnMut(usize) -> Result<(), String> + Send>;
+pub type MemoryAllowance = Box<dyn FnMut(usize) -> Result<(), String> + Send>;
 
 /// The series of a response. A truncated response always ends with an error.
-#[deprecated = "RENAME Answer QueryResponse"]
-pub struct Answer {
+pub struct QueryResponse {
     response: Response,
     decoder: Box<dyn Decode>,
-    allowance: Room,
+    allowance: MemoryAllowance,
     /// Bytes that are received but not yet decoded.
     arrived: Bytes,
     ready: VecDeque<Series>,
@@ -102,9 +100,9 @@ pub struct Answer {
     ended: bool,
 }
 
-impl Answer {
-    pub(crate) fn new(response: Response, decoder: impl Decode + 'static) -> Answer {
-        Answer {
+impl QueryResponse {
+    pub(crate) fn new(response: Response, decoder: impl Decode + 'static) -> QueryResponse {
+        QueryResponse {
             response,
             decoder: Box::new(decoder),
             allowance: Box::new(|_| Ok(())),
@@ -116,9 +114,8 @@ impl Answer {
     }
 
     /// Makes the response fail when it exceeds `allowance`. Its series count until [`QueryResponse::release`].
-    #[deprecated = "RENAME with_room with_allowance"]
-    pub fn with_room(self, allowance: Room) -> Answer {
-        Answer { allowance, ..self }
+    pub fn with_allowance(self, allowance: MemoryAllowance) -> QueryResponse {
+        QueryResponse { allowance, ..self }
     }
 
     /// Must be called when the series so far are no longer in memory.
@@ -166,7 +163,7 @@ impl Answer {
             }
 
             self.series_bytes += self.ready.iter().map(Series::bytes).sum::<usize>();
-            (self.allowance)(self.decoder.bytes() + self.series_bytes).map_err(Error::NoRoom)?;
+            (self.allowance)(self.decoder.bytes() + self.series_bytes).map_err(Error::OutOfMemory)?;
         }
     }
 }
@@ -175,7 +172,7 @@ fn broken(url: &Url, error: &reqwest::Error) -> Error {
     if error.is_timeout() {
         Error::TimedOut { url: url.origin().ascii_serialization() }
     } else {
-        Error::Answer(format!("it was interrupted: {}", root_cause(error)))
+        Error::InvalidResponse(format!("it was interrupted: {}", root_cause(error)))
     }
 }
 

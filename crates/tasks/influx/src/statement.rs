@@ -49,11 +49,11 @@ impl Cluster {
 
     pub(crate) async fn execute(&self, statement: &str) -> Result<Vec<Listing>, Error> {
         let response = self.send(&Request::post("/query", &[("q", statement)])).await?;
-        let body = http_client::body(response, RESPONSE_BYTES_MAX).await.map_err(Error::Answer)?;
+        let body = http_client::body(response, RESPONSE_BYTES_MAX).await.map_err(Error::InvalidResponse)?;
 
         let listing = |table: crate::results::Table<'_>| {
             let rows = serde_json::from_str(table.values.map_or("[]", RawValue::get));
-            let rows = rows.map_err(|error| Error::Answer(error.to_string()))?;
+            let rows = rows.map_err(|error| Error::InvalidResponse(error.to_string()))?;
             Ok(Listing {
                 name: table.name,
                 tags: table.tags.unwrap_or_default(),

@@ -18,8 +18,7 @@ const DROP_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The retention policies and subscriptions that InfluxDB has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Existing Inventory"]
-pub struct Existing {
+pub struct Inventory {
     /// Pairs of a database and a retention policy.
     pub policies: Vec<(String, String)>,
     pub subscriptions: Vec<Subscription>,
@@ -41,8 +40,7 @@ pub type Destinations<'a> = &'a (dyn Fn(&str, &str) -> Vec<String> + Sync);
 
 /// The desired state: one subscription in each retention policy.
 #[derive(Clone, Copy)]
-#[deprecated = "RENAME Wanted SubscriptionSpec"]
-pub struct Wanted<'a> {
+pub struct SubscriptionSpec<'a> {
     /// Such as `kapacitor-` and the ID of the cluster or of the member.
     pub name: &'a str,
     /// Names of subscriptions to drop, such as those of members that left. All others are left alone.
@@ -68,7 +66,7 @@ pub fn is_selected(
     (included.values().all(Vec::is_empty) || lists(included)) && !lists(excluded)
 }
 
-impl Existing {
+impl Inventory {
     /// The databases with their retention policies to subscribe to.
     pub fn places<'e>(
         &'e self,
@@ -95,13 +93,12 @@ pub struct Changes {
 
 /// InfluxDB's counters for a destination.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Sent DestinationStats"]
-pub struct Sent {
+pub struct DestinationStats {
     pub points: u64,
     pub failures: u64,
 }
 
-impl Wanted<'_> {
+impl SubscriptionSpec<'_> {
     /// Whether `found` belongs in [`Changes::kept`]. `urls` are the wanted destinations.
     fn yields_to(&self, found: &Subscription, urls: &[String]) -> bool {
         let is_of_other_server =
@@ -111,7 +108,7 @@ impl Wanted<'_> {
     }
 }
 
-pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
+pub fn changes(existing: &Inventory, wanted: &SubscriptionSpec<'_>) -> Changes {
     let places = existing.places(wanted.included, wanted.excluded);
     let mut missing: BTreeMap<_, _> = places
         .map(|(database, policy)| ((database, policy), sorted((wanted.destinations)(database, policy))))
@@ -229,8 +226,8 @@ impl Cluster {
     }
 
     /// What the current subscriptions have sent to `host:port` since InfluxDB started.
-    pub async fn sent_to(&self, address: &str) -> Result<Sent, Error> {
-        let mut sent = Sent::default();
+    pub async fn sent_to(&self, address: &str) -> Result<DestinationStats, Error> {
+        let mut sent = DestinationStats::default();
         for listing in self.execute(SHOW_STATS).await? {
             if listing.tags.get("destination").is_some_and(|url| address_of(url) == address) {
                 for [points, failures] in listing.rows(["pointsWritten", "writeFailures"]) {
@@ -243,12 +240,12 @@ impl Cluster {
     }
 
     /// The databases and subscriptions. `None` if this version of InfluxDB has no subscriptions.
-    pub async fn subscriptions(&self) -> Result<Option<Existing>, Error> {
+    pub async fn subscriptions(&self) -> Result<Option<Inventory>, Error> {
         if !self.has_subscriptions().await? {
             return Ok(None);
         }
 
-        let mut existing = Existing::default();
+        let mut existing = Inventory::default();
         for databases in self.execute("SHOW DATABASES").await? {
             for [database] in databases.rows(["name"]) {
                 let database = string(database);
@@ -315,14 +312,14 @@ mod tests {
 
     #[test]
     fn a_contested_address_leaves_the_verified_members_subscribed() {
-        let existing = Existing {
+        let existing = Inventory {
             policies: vec![("t".to_owned(), "auto".to_owned())],
             subscriptions: ["t.auto k-1 ANY http://a", "t.auto kapacitor-2 ANY http://b"]
                 .map(subscription)
                 .to_vec(),
         };
 
-        let wanted = Wanted {
+        let wanted = SubscriptionSpec {
             name: "k-1",
             obsolete: &[],
             included: &map(""),
@@ -391,7 +388,7 @@ mod tests {
                 1,
             ),
         ] {
-            let existing = Existing {
+            let existing = Inventory {
                 policies: ["t.auto", "t.year", "u.auto"]
                     .map(|place| place.split_once('.').expect("a point"))
                     .map(|(database, policy)| (database.to_owned(), policy.to_owned()))
@@ -399,7 +396,7 @@ mod tests {
                 subscriptions: existing.iter().map(|text| subscription(text)).collect(),
             };
 
-            let wanted = Wanted {
+            let wanted = SubscriptionSpec {
                 name: "k-1",
                 obsolete: &["left".to_owned()],
                 included: &map(included),
@@ -415,7 +412,7 @@ mod tests {
                 "{existing:?}"
             );
 
-            let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
+            let none = SubscriptionSpec { destinations: &|_, _| Vec::new(), ..wanted };
             let gone = |found: &&Subscription| ["k-1", "left"].contains(&found.name.as_str());
             let dropped = existing.subscriptions.iter().filter(gone).count();
             assert_eq!(steps(&changes(&existing, &none)).len(), dropped);

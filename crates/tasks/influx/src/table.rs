@@ -111,14 +111,14 @@ impl Tables {
         }
 
         if self.headers.is_empty() {
-            self.headers = self.read_headers(cells).map_err(Error::Answer)?;
+            self.headers = self.read_headers(cells).map_err(Error::InvalidResponse)?;
             return Ok(());
         }
 
         if cells.len() != self.headers.len() {
             let cells = cells.len();
             let headers = self.headers.len();
-            return Err(Error::Answer(format!("a row has {cells} cells below {headers} headers")));
+            return Err(Error::InvalidResponse(format!("a row has {cells} cells below {headers} headers")));
         }
 
         if self.headers[1].role == Role::Error {
@@ -128,7 +128,7 @@ impl Tables {
             return Ok(());
         }
 
-        self.read_row(cells, series).map_err(Error::Answer)
+        self.read_row(cells, series).map_err(Error::InvalidResponse)
     }
 
     pub fn finish(&mut self, series: &mut VecDeque<Series>) {

@@ -56,7 +56,7 @@ impl Cluster {
 
         // InfluxDB confirms a write with an empty body, so this is from something else, such as a proxy.
         let text = shorten(&String::from_utf8_lossy(&text));
-        Err(Error::Answer(format!("an unexpected response instead of a confirmation: {text}")))
+        Err(Error::InvalidResponse(format!("an unexpected response instead of a confirmation: {text}")))
     }
 }
 

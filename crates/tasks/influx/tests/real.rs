@@ -1,7 +1,7 @@
 //! The client against a real InfluxDB 1.x.
 
 use crate::support::{cluster, gzip, response, serve};
-use influx::{Cluster, Error, Series, Wanted, Write};
+use influx::{Cluster, Error, Series, SubscriptionSpec, Write};
 use model::{TagSet, Value};
 use std::collections::BTreeMap;
 use test_support::influxd::Influxd;
@@ -70,7 +70,7 @@ async fn refusals_are_understood() {
     }
 }
 
-async fn subscribe(cluster: &Cluster, wanted: &Wanted<'_>) -> usize {
+async fn subscribe(cluster: &Cluster, wanted: &SubscriptionSpec<'_>) -> usize {
     let existing = cluster.subscriptions().await.expect("a response").expect("it is a 1.x");
     let changes = influx::changes(&existing, wanted);
     cluster.change_subscriptions(&changes).await.expect("they are made");
@@ -87,7 +87,7 @@ async fn subscriptions_deliver_points() {
     }
 
     let excluded = BTreeMap::from([("secret".to_owned(), vec!["autogen".to_owned()])]);
-    let wanted = Wanted {
+    let wanted = SubscriptionSpec {
         name: "kapacitor-1",
         obsolete: &[],
         included: &BTreeMap::new(),
@@ -109,7 +109,7 @@ async fn subscriptions_deliver_points() {
     .await;
 
     assert!(log.requests()[0].target().contains("/write?"));
-    let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
+    let none = SubscriptionSpec { destinations: &|_, _| Vec::new(), ..wanted };
     assert_eq!(subscribe(&cluster, &none).await, 0);
 }
 
@@ -121,7 +121,7 @@ async fn influxdb_sends_to_the_destinations_of_a_replaced_subscription() {
     cluster.create_database("d", "").await.expect("a database");
     for round in 0..200 {
         let url = format!("{}/{round}/", influxd.url);
-        let wanted = Wanted {
+        let wanted = SubscriptionSpec {
             name: "kapacitor-1",
             obsolete: &[],
             included: &BTreeMap::from([("d".to_owned(), vec!["autogen".to_owned()])]),

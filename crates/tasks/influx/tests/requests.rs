@@ -151,7 +151,7 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
     assert_eq!(cluster.reachable(), None);
 
     let nobody = cluster.ping().await.expect_err("nobody listens");
-    assert!(!cluster.reachable().expect("it was asked").answers);
+    assert!(!cluster.reachable().expect("it was asked").is_reachable);
     assert!(nobody.is_temporary());
     assert_eq!(
         nobody.to_string(),
@@ -250,7 +250,7 @@ async fn series_count_against_the_allowance_until_they_are_released() {
         let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
         let reply = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
-        let mut reply = reply.with_room(Box::new(move |bytes| {
+        let mut reply = reply.with_allowance(Box::new(move |bytes| {
             seen.fetch_max(bytes, Relaxed);
             Ok(())
         }));

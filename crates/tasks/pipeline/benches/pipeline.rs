@@ -5,7 +5,7 @@ use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_mai
 use jiff::tz::TimeZone;
 use model::{Column, Entry, Name, Origin, Series, SourceRun, TagSet};
 use pipeline::compile::compile;
-use pipeline::task::Restored;
+use pipeline::task::RestoredLevels;
 use pipeline::{Effects, Server, Shard, Task};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,7 +91,11 @@ impl Load {
     fn new(scripts: &[String], with_mem: bool) -> Load {
         let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
         for (number, script) in scripts.iter().enumerate() {
-            shard.start(task(&format!("task{number:04}"), script), Arc::from(&[][..]), Restored::default());
+            shard.start(
+                task(&format!("task{number:04}"), script),
+                Arc::from(&[][..]),
+                RestoredLevels::default(),
+            );
         }
         let mut load = Load { shard, index: 0, second: 1_600_000_000, with_mem };
         let mut first = load.entry();

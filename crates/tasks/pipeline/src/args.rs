@@ -111,8 +111,7 @@ impl Arg for serde_json::Value {
 const TOO_MANY: &str = "reflect: Call with too many input arguments";
 
 #[derive(Clone, Debug, PartialEq)]
-#[deprecated = "RENAME Refused ArgumentError"]
-pub enum Refused {
+pub enum ArgumentError {
     /// The error names the place of the call.
     Here(String),
     /// Like `Here`, for a call with too many arguments.
@@ -121,9 +120,9 @@ pub enum Refused {
     Script(String),
 }
 
-impl From<String> for Refused {
-    fn from(why: String) -> Refused {
-        Refused::Here(why)
+impl From<String> for ArgumentError {
+    fn from(why: String) -> ArgumentError {
+        ArgumentError::Here(why)
     }
 }
 
@@ -132,8 +131,8 @@ impl Args<'_> {
         format!("error calling func {:?} on obj {}: {why}", self.name, self.receiver)
     }
 
-    fn wrong(&self, why: String) -> Refused {
-        Refused::Here(self.call_message(&why))
+    fn wrong(&self, why: String) -> ArgumentError {
+        ArgumentError::Here(self.call_message(&why))
     }
 
     pub fn len(&self) -> usize {
@@ -144,22 +143,22 @@ impl Args<'_> {
         self.values.is_empty()
     }
 
-    pub fn exactly(&self, n: usize) -> Result<(), Refused> {
+    pub fn exactly(&self, n: usize) -> Result<(), ArgumentError> {
         self.between(n, n)
     }
 
-    pub fn between(&self, least: usize, most: usize) -> Result<(), Refused> {
+    pub fn between(&self, least: usize, most: usize) -> Result<(), ArgumentError> {
         if self.len() < least {
             return Err(self.wrong("reflect: Call with too few input arguments".into()));
         }
         if self.len() > most {
-            return Err(Refused::TooMany(self.call_message(TOO_MANY)));
+            return Err(ArgumentError::TooMany(self.call_message(TOO_MANY)));
         }
         Ok(())
     }
 
     /// Argument `at` of a method.
-    pub fn get<T: Arg>(&self, at: usize) -> Result<T, Refused> {
+    pub fn get<T: Arg>(&self, at: usize) -> Result<T, ArgumentError> {
         let Some(value) = self.values.get(at) else {
             return Err(self.wrong("reflect: Call with too few input arguments".into()));
         };
@@ -175,15 +174,15 @@ impl Args<'_> {
     }
 
     /// The only argument of a method.
-    pub fn one<T: Arg>(&self) -> Result<T, Refused> {
+    pub fn one<T: Arg>(&self) -> Result<T, ArgumentError> {
         self.exactly(1)?;
         self.get(0)
     }
 
     /// The value for a field that Kapacitor sets directly.
-    pub fn set<T: Arg>(&self) -> Result<T, Refused> {
+    pub fn set<T: Arg>(&self) -> Result<T, ArgumentError> {
         let [value] = self.values else {
-            return Err(Refused::Here(format!(
+            return Err(ArgumentError::Here(format!(
                 "too many arguments to set property {} on {}",
                 upper_first(self.name),
                 self.receiver
@@ -203,7 +202,7 @@ impl Args<'_> {
     }
 
     /// The arguments from `from` on, of a variadic method.
-    pub fn rest<T: Arg>(&self, from: usize) -> Result<Vec<T>, Refused> {
+    pub fn rest<T: Arg>(&self, from: usize) -> Result<Vec<T>, ArgumentError> {
         let rest = self.values.get(from..).unwrap_or_default();
         rest.iter()
             .map(|value| {
@@ -220,13 +219,13 @@ impl Args<'_> {
     }
 
     /// A property without arguments, which enables an option.
-    pub fn flag(&self) -> Result<bool, Refused> {
+    pub fn flag(&self) -> Result<bool, ArgumentError> {
         self.exactly(0)?;
         Ok(true)
     }
 
     /// An error of the call, with the text that Kapacitor puts before it.
-    pub fn refuse(&self, why: impl Into<String>) -> Refused {
+    pub fn refuse(&self, why: impl Into<String>) -> ArgumentError {
         self.wrong(why.into())
     }
 }
@@ -246,9 +245,9 @@ fn is_duration(text: &str) -> bool {
     tick::parse_lambda(text).is_ok_and(|expr| matches!(expr.kind, tick::ast::ExprKind::Duration { .. }))
 }
 
-fn wrong_quotes() -> Refused {
+fn wrong_quotes() -> ArgumentError {
     let why = "cannot assign *ast.ReferenceNode to type string, did you use double quotes instead of single quotes?";
-    Refused::Here(why.into())
+    ArgumentError::Here(why.into())
 }
 
 /// Kapacitor looks a name up with its first letter in upper case: `.Period` is `.period`.

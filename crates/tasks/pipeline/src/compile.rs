@@ -1,6 +1,6 @@
 //! Compiles a script to its graph. The evaluator asks the [`Host`] here about nodes and properties.
 
-use crate::args::{Args, Refused, same_name, upper_first};
+use crate::args::{Args, ArgumentError, same_name, upper_first};
 use crate::canonical::write_call;
 use crate::constant;
 use crate::graph::{Graph, GraphNode};
@@ -27,8 +27,7 @@ mod codes {
 /// Nodes of one task. An alert takes 10 KB, and the time to place the nodes grows faster than their number.
 const NODES_MAX: usize = 5000;
 
-#[deprecated = "RENAME Compiled CompiledScript"]
-pub struct Compiled {
+pub struct CompiledScript {
     pub graph: Graph,
     pub vars: BTreeMap<String, VarInfo>,
     /// Databases and retention policies from `dbrp` statements.
@@ -42,7 +41,7 @@ pub fn compile(
     task_type: TaskType,
     supplied: &BTreeMap<String, Value>,
     mode: Mode,
-) -> Result<Compiled, Diagnostic> {
+) -> Result<CompiledScript, Diagnostic> {
     compile_with(program, task_type, supplied, mode, &deadman::Settings::default(), &[], &Functions::new())
 }
 
@@ -56,7 +55,7 @@ pub fn compile_with(
     deadman: &deadman::Settings,
     handlers: &[InlineKind],
     functions: &Functions,
-) -> Result<Compiled, Diagnostic> {
+) -> Result<CompiledScript, Diagnostic> {
     let mut builder = Builder::new(task_type, deadman, handlers, functions);
     let evaluated = tick::evaluate(program, &mut builder, supplied, mode)?;
     let whole = |why: String| Diagnostic::plain(codes::PIPELINE, Span::default(), why);
@@ -64,7 +63,7 @@ pub fn compile_with(
         && let Some(source) = builder.root(source_kind(task_type).name)
     {
         builder.deadman(source.0 as usize, &switch).map_err(|refused| match refused {
-            Refused::Here(why) | Refused::TooMany(why) | Refused::Script(why) => whole(why),
+            ArgumentError::Here(why) | ArgumentError::TooMany(why) | ArgumentError::Script(why) => whole(why),
         })?;
     }
 
@@ -74,7 +73,7 @@ pub fn compile_with(
 
     (0..builder.nodes.len()).try_for_each(|at| builder.validate(at)).map_err(whole)?;
     let nodes = builder.nodes;
-    Ok(Compiled { graph: Graph { nodes }, vars: evaluated.vars, dbrps: evaluated.dbrps })
+    Ok(CompiledScript { graph: Graph { nodes }, vars: evaluated.vars, dbrps: evaluated.dbrps })
 }
 
 /// The graph under construction, to which an evaluation adds nodes. The [`ObjectId`] of a node is its index.
@@ -118,7 +117,7 @@ fn source_kind(task_type: TaskType) -> &'static Kind {
     }
 }
 
-fn create(kind: &'static Kind, values: &[Value]) -> Result<Box<dyn Definition>, Refused> {
+fn create(kind: &'static Kind, values: &[Value]) -> Result<Box<dyn Definition>, ArgumentError> {
     (kind.create)(&Args { values, name: kind.name, receiver: kind.go })
 }
 
@@ -164,7 +163,7 @@ impl<'a> Builder<'a> {
         properties.chain(node.definition.own_properties(self.handlers))
     }
 
-    fn link(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, Refused> {
+    fn link(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, ArgumentError> {
         let parent = self.node(receiver);
         let kind = followers(parent).find(|k| same_name(&member.name, k.name)).expect("has_member found it");
         let receiver_type = self.describe(receiver);
@@ -212,7 +211,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Adds a user-defined function.
-    fn function(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, Refused> {
+    fn function(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, ArgumentError> {
         let parent = self.node(receiver);
         let receiver_type = self.describe(receiver);
         let values: Vec<Value> = args.iter().map(|arg| arg.value.clone()).collect();
@@ -280,7 +279,7 @@ impl<'a> Builder<'a> {
 
     /// Adds the nodes that a `deadman` call stands for. Returns the last one, which the rest of the
     /// chain refers to.
-    fn deadman(&mut self, tapped: usize, switch: &Deadman) -> Result<usize, Refused> {
+    fn deadman(&mut self, tapped: usize, switch: &Deadman) -> Result<usize, ArgumentError> {
         let interval = switch.stats();
         let stats = self.tap(tapped, create(&nodes::stats::KIND, &interval)?);
         write_call(&mut self.nodes[stats].calls, nodes::stats::KIND.name, &interval);
@@ -296,7 +295,7 @@ impl<'a> Builder<'a> {
         Ok(alert)
     }
 
-    fn set(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, Refused> {
+    fn set(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, ArgumentError> {
         let receiver_type = self.describe(receiver);
         let values: Vec<Value> = args.iter().map(|arg| arg.value.clone()).collect();
         let call = Args { values: &values, name: &member.name, receiver: &receiver_type };
@@ -318,7 +317,7 @@ impl<'a> Builder<'a> {
         &mut self,
         at: usize,
         settings: impl IntoIterator<Item = deadman::Setting>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), ArgumentError> {
         let receiver = self.nodes[at].kind.go;
         for (name, values) in settings {
             self.set_property(at, &Args { values: &values, name, receiver })?;
@@ -326,7 +325,7 @@ impl<'a> Builder<'a> {
         Ok(())
     }
 
-    fn set_property(&mut self, at: usize, call: &Args<'_>) -> Result<(), Refused> {
+    fn set_property(&mut self, at: usize, call: &Args<'_>) -> Result<(), ArgumentError> {
         let node = &mut self.nodes[at];
         let mut properties = node.kind.properties.iter();
         let property = properties.find(|p| same_name(call.name, p.name)).expect("has_member found it");
@@ -392,8 +391,10 @@ impl Host for Builder<'_> {
         }
 
         done.map_err(|refused| match refused {
-            Refused::Here(why) | Refused::TooMany(why) => Diagnostic::eval(codes::ARGUMENTS, call_span, why),
-            Refused::Script(why) => Diagnostic::plain(codes::ARGUMENTS, call_span, why),
+            ArgumentError::Here(why) | ArgumentError::TooMany(why) => {
+                Diagnostic::eval(codes::ARGUMENTS, call_span, why)
+            }
+            ArgumentError::Script(why) => Diagnostic::plain(codes::ARGUMENTS, call_span, why),
         })
     }
 

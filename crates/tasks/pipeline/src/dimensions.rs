@@ -1,29 +1,29 @@
 //! Arguments and arithmetic that several nodes share: group-by lists, and Go's rounding of times.
 
-use crate::args::{Args, Refused};
+use crate::args::{Args, ArgumentError};
 use crate::group::GroupBy;
 use model::Time;
 use tick::Value;
 
 /// The grouping that a `groupBy` call asks for: names of tags, or `*` alone.
-pub fn dimensions(args: &Args<'_>) -> Result<GroupBy, Refused> {
+pub fn dimensions(args: &Args<'_>) -> Result<GroupBy, ArgumentError> {
     let mut by = GroupBy::default();
     for value in args.values {
         match value {
             Value::String(tag) if tag.is_empty() => {
-                return Err(Refused::Script("dimensions cannot not be the empty string".into()));
+                return Err(ArgumentError::Script("dimensions cannot not be the empty string".into()));
             }
             Value::String(tag) => by.tags.push((**tag).into()),
             Value::Star => by.all = true,
             other => {
                 let got = other.go_type();
-                return Err(Refused::Script(format!("invalid dimension object of type {got}")));
+                return Err(ArgumentError::Script(format!("invalid dimension object of type {got}")));
             }
         }
     }
 
     if by.all && args.len() > 1 {
-        return Err(Refused::Script("cannot group by both '*' and named dimensions.".into()));
+        return Err(ArgumentError::Script("cannot group by both '*' and named dimensions.".into()));
     }
 
     by.tags.sort();

@@ -6,18 +6,17 @@ use std::sync::Arc;
 
 /// The row of one group, with a key that sorts the rows of all shards.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Shown EndpointRow"]
-pub struct Shown {
+pub struct EndpointRow {
     /// When the group was first seen: the entry's clock and the point's ordinal in it.
     pub since: (i64, u32),
     /// Shared with the state of the node. `None` if the group has no result yet.
     pub row: Option<Arc<Row>>,
 }
 
-impl Shown {
+impl EndpointRow {
     /// About how many bytes it takes in memory.
     pub fn bytes(&self) -> usize {
-        size_of::<Shown>() + self.row.as_ref().map_or(0, |row| row_bytes(row))
+        size_of::<EndpointRow>() + self.row.as_ref().map_or(0, |row| row_bytes(row))
     }
 }
 

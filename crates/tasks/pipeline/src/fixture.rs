@@ -5,7 +5,7 @@ pub mod node;
 pub mod reference;
 pub mod script;
 
-use crate::checkpoint::{Each, Error, Sink, Source};
+use crate::checkpoint::{Error, Sink, Source, Visitor};
 use crate::compile::compile;
 use crate::{Server, Task};
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ impl Sink for Store {
 }
 
 impl Source for Store {
-    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error> {
+    fn scan(&self, prefix: &[u8], visit: Visitor<'_>) -> Result<(), Error> {
         let below = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
         below.into_iter().try_for_each(|(key, value)| visit(key, value))
     }

@@ -5,11 +5,11 @@ use crate::checkpoint::{Outline, SavedTask, SeriesChunk, Sink};
 use crate::compile::compile_with;
 use crate::edge::EdgeKind;
 use crate::group::Group;
-use crate::node::{Answer, Call, Write};
+use crate::node::{Call, NodeResponse, Write};
 use crate::nodes::udf::data::{Data, Functions, Info};
 use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, sideload, udf};
 use crate::partition::Placement;
-use crate::task::Restored;
+use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Value};
 use std::collections::BTreeMap;
@@ -178,7 +178,7 @@ fn checkpoint(samples: &mut Samples) {
     // A real checkpoint shows the keys, the numbering of nodes, and the chunks around the states.
     let task = build("STREAM.groupBy('host').groupTTL(1h)|derivative('v')|barrier().idle(1m)").unwrap();
     let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
-    shard.start(Arc::new(task), Arc::from(&b"definition"[..]), Restored::default());
+    shard.start(Arc::new(task), Arc::from(&b"definition"[..]), RestoredLevels::default());
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "cpu".into() });
     let mut column = Column::default();
     for value in [1.5, 2.5] {
@@ -212,13 +212,13 @@ fn checkpoint(samples: &mut Samples) {
 fn responses(samples: &mut Samples) {
     use postcard::from_bytes;
 
-    samples.generated("autoscale response", autoscale::answer_bytes, from_bytes);
-    samples.generated("influxDBOut response", influxdb_out::answer_bytes, from_bytes);
-    let posted = |(status, body): &(u16, Vec<u8>)| http_post::answer_bytes(*status, body);
+    samples.generated("autoscale response", autoscale::encode_response, from_bytes);
+    samples.generated("influxDBOut response", influxdb_out::encode_response, from_bytes);
+    let posted = |(status, body): &(u16, Vec<u8>)| http_post::encode_response(*status, body);
     samples.generated("httpPost response", posted, from_bytes);
     samples.generated("query response", query::response::Part::encode, query::response::Part::decode);
-    let recorded = |batch: &Option<query::response::Recorded>| {
-        query::response::Recorded::answer(batch.as_ref(), &"task".into(), &"node".into()).bytes
+    let recorded = |batch: &Option<query::response::RecordedBatch>| {
+        query::response::RecordedBatch::response(batch.as_ref(), &"task".into(), &"node".into()).bytes
     };
     samples.generated("recorded batch", recorded, from_bytes);
     samples.generated("sideload response", sideload::Content::encode, sideload::Content::decode);
@@ -234,7 +234,7 @@ fn responses(samples: &mut Samples) {
 /// Types that the shard and the engine store or send.
 fn shared_types(samples: &mut Samples) {
     samples.postcard::<Call>("call");
-    samples.postcard::<Answer>("response");
+    samples.postcard::<NodeResponse>("response");
     samples.postcard::<Write>("loopback write");
     samples.postcard::<Functions>("UDF options");
     samples.postcard::<deadman::Settings>("deadman settings");
@@ -242,6 +242,6 @@ fn shared_types(samples: &mut Samples) {
     samples.postcard::<crate::node::ExpiringAlert>("expiring alert");
     samples.postcard::<crate::node::LiveSearch>("live search");
     samples.postcard::<Placement>("placement");
-    samples.postcard::<crate::endpoint::Shown>("endpoint rows");
+    samples.postcard::<crate::endpoint::EndpointRow>("endpoint rows");
     samples.postcard::<crate::reasons::Reasons>("error reasons");
 }

@@ -57,8 +57,7 @@ pub struct Graph {
 }
 
 /// The statistics of a running task, for DOT.
-#[deprecated = "RENAME Figures GraphStats"]
-pub trait Figures {
+pub trait GraphStats {
     /// As `0.00 points/s`.
     fn throughput(&self) -> String;
     /// Name and value of each statistic of a node, sorted by name.
@@ -178,7 +177,7 @@ impl Graph {
     }
 
     /// The graph of a running task with its statistics, in DOT.
-    pub fn running_dot(&self, task: &str, stats: &dyn Figures, view: DotView) -> String {
+    pub fn running_dot(&self, task: &str, stats: &dyn GraphStats, view: DotView) -> String {
         let walk = self.shown();
         let throughput = stats.throughput();
         let mut dot = match view {

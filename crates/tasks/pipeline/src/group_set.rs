@@ -84,7 +84,7 @@ impl GroupSet {
 mod tests {
     use super::GroupSet;
     use crate::fixture::task;
-    use crate::task::Restored;
+    use crate::task::RestoredLevels;
     use crate::{Effects, Shard};
     use model::{Column, Entry, Origin, Series, SourceRun, TagSet};
     use proptest::prelude::*;
@@ -96,7 +96,7 @@ mod tests {
     fn a_node_counts_the_groups_that_reach_it() {
         let task = task("stream|from().groupBy('h')|where(lambda: \"v\" > 5.0)|httpOut('o')");
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
-        shard.start(task.clone(), Arc::from(&b""[..]), Restored::default());
+        shard.start(task.clone(), Arc::from(&b""[..]), RestoredLevels::default());
 
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         let series = |host: &str| Series { origin: origin.clone(), tags: TagSet::new([("h", host)]) };

@@ -6,7 +6,7 @@ pub mod handlers;
 pub mod needs;
 mod server;
 
-use crate::args::{Args, Refused};
+use crate::args::{Args, ArgumentError};
 use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use effects::{
-    Answer, Call, Effects, Influx, Log, LogLevel, Platform, Request, Resource, ToAgent, Write,
+    Call, Effects, Influx, Log, LogLevel, NodeResponse, Platform, Request, Resource, ToAgent, Write,
 };
 pub use server::{Endpoint, Isolation, Server};
 
@@ -45,7 +45,7 @@ pub struct Kind {
     /// Kapacitor counts its groups as `working_cardinality`.
     pub grouped: bool,
     /// Makes a definition from the method's arguments.
-    pub create: fn(&Args<'_>) -> Result<Box<dyn Definition>, Refused>,
+    pub create: fn(&Args<'_>) -> Result<Box<dyn Definition>, ArgumentError>,
     pub properties: &'static [Property],
     /// Statistics that only this kind has, by Kapacitor's names.
     pub counters: &'static [&'static str],
@@ -54,7 +54,7 @@ pub struct Kind {
 pub struct Property {
     pub name: &'static str,
     /// Sets the property of a definition.
-    pub set: fn(&mut dyn Any, &Args<'_>) -> Result<(), Refused>,
+    pub set: fn(&mut dyn Any, &Args<'_>) -> Result<(), ArgumentError>,
 }
 
 /// Writes the properties of a definition type: `properties!(Window { "period" => |d, a| { ... } })`.
@@ -86,7 +86,7 @@ pub trait Definition: Any + Send + Sync {
     }
 
     /// Sets one of them. Returns false if none has that name.
-    fn set_own(&mut self, _kinds: &[InlineKind], _a: &Args<'_>) -> Result<bool, Refused> {
+    fn set_own(&mut self, _kinds: &[InlineKind], _a: &Args<'_>) -> Result<bool, ArgumentError> {
         Ok(false)
     }
 
@@ -312,7 +312,7 @@ pub trait Node: Send + Sync + 'static {
         &self,
         _cx: &mut Cx<'_>,
         _states: &mut States<Self::State>,
-        _response: &Answer,
+        _response: &NodeResponse,
     ) -> Vec<Flow> {
         Vec::new()
     }
@@ -323,7 +323,7 @@ pub trait Node: Send + Sync + 'static {
     }
 
     /// The rows of the node's HTTP endpoint, if it has one.
-    fn show(&self, _states: &States<Self::State>) -> Vec<crate::endpoint::Shown> {
+    fn show(&self, _states: &States<Self::State>) -> Vec<crate::endpoint::EndpointRow> {
         Vec::new()
     }
 }
@@ -370,7 +370,7 @@ pub struct LiveRequest<'a> {
 pub enum Turn<'a> {
     Mark(usize, Vec<Mark>),
     Tick,
-    Response(&'a Answer),
+    Response(&'a NodeResponse),
     Expire(&'a [u32]),
     Finish,
 }
@@ -396,7 +396,7 @@ pub trait AnyNode: Send + Sync {
 
     fn live(&self, states: &dyn AnyStates, request: &LiveRequest<'_>) -> Vec<String>;
 
-    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::Shown>;
+    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::EndpointRow>;
 
     /// Declares the type of the node's state as a format. Returns the name of the node's own type.
     #[cfg(test)]
@@ -481,7 +481,7 @@ impl<N: Node> AnyNode for N {
         N::BY_GROUP
     }
 
-    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::Shown> {
+    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::EndpointRow> {
         let states: &dyn Any = states;
         let states = states.downcast_ref().expect("states that this node made");
         Node::show(self, states)
@@ -515,7 +515,7 @@ pub struct Cx<'a> {
     pub name: &'a Name,
     pub effects: &'a mut Effects,
     /// Event states that topics remember, for alerts of a group seen for the first time.
-    pub restored: &'a crate::restored::Restored,
+    pub restored: &'a crate::restored::RestoredLevels,
     /// The groups that have reached the node in this shard.
     pub seen: &'a mut crate::group_set::GroupSet,
     /// Present if the node [traces a value](Definition::traced) and the shard has memory for that.

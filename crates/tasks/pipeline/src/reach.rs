@@ -44,8 +44,7 @@ const KEEPING_TAGS: &[&str] = &["join", "stats", "union"];
 
 /// An alert as a topic has it.
 #[derive(Clone, Copy)]
-#[deprecated = "RENAME Recorded RecordedAlert"]
-pub struct Recorded<'a> {
+pub struct RecordedAlert<'a> {
     pub id: &'a str,
     pub measurement: &'a str,
     pub group: &'a str,
@@ -126,7 +125,7 @@ impl<'a> Reach<'a> {
     }
 
     /// Why the node certainly cannot report the alert.
-    pub fn mismatch(&self, alert: Recorded<'_>) -> Option<Mismatch> {
+    pub fn mismatch(&self, alert: RecordedAlert<'_>) -> Option<Mismatch> {
         if self.id_depends_on_member() {
             return None;
         }
@@ -143,7 +142,7 @@ impl<'a> Reach<'a> {
         tags.get(tag).is_some_and(|value| !value.is_empty()) && !self.rewritten.iter().any(|name| name == tag)
     }
 
-    fn may_have_id(&self, alert: Recorded<'_>) -> bool {
+    fn may_have_id(&self, alert: RecordedAlert<'_>) -> bool {
         let first = self.above.first().filter(|_| self.is_plain).map(|(at, _)| *at);
         let source = self.task.sources.iter().find(|source| Some(source.node) == first);
         let name = source.and_then(|source| source.measurement.as_deref()).unwrap_or(alert.measurement);
@@ -203,7 +202,7 @@ mod tests {
     #[test]
     fn only_certain_evidence_is_a_mismatch() {
         let tags = TagSet::new([("cpu", "0"), ("host", "a")]);
-        let alert = Recorded { id: "m:host=a", measurement: "m", group: "host=a", tags: &tags };
+        let alert = RecordedAlert { id: "m:host=a", measurement: "m", group: "host=a", tags: &tags };
         for (rest, expected) in [
             ("|alert()", None),
             (r#".where(lambda: "host" != 'b')|alert()"#, None),

@@ -2,7 +2,7 @@
 //! to show immediately. While a client watches the node, all results are kept, up to a limit.
 
 use crate::edge::{Batch, Message};
-use crate::endpoint::Shown;
+use crate::endpoint::EndpointRow;
 use crate::rowshape::{batch_row, point_row};
 use model::{Row, SeriesTable, Time};
 use std::collections::VecDeque;
@@ -26,7 +26,7 @@ pub struct RecentResults {
     due: AtomicI64,
     /// A client is watching until this time, by the clock of the entries.
     watched_until: AtomicI64,
-    results: Mutex<VecDeque<Shown>>,
+    results: Mutex<VecDeque<EndpointRow>>,
 }
 
 impl RecentResults {
@@ -45,7 +45,7 @@ impl RecentResults {
     }
 
     /// The results in their order, each with the clock of its entry.
-    pub fn results(&self) -> Vec<Shown> {
+    pub fn results(&self) -> Vec<EndpointRow> {
         self.lock().iter().cloned().collect()
     }
 
@@ -66,11 +66,11 @@ impl RecentResults {
         }
 
         let rows = latest(message, series, max);
-        let new = rows.into_iter().map(|row| Shown { since: (now, 0), row: Some(Arc::new(row)) });
+        let new = rows.into_iter().map(|row| EndpointRow { since: (now, 0), row: Some(Arc::new(row)) });
         let mut results = self.lock();
         results.extend(new.filter(|result| result.bytes() <= BYTES_MAX / 4));
 
-        let mut bytes: usize = results.iter().map(Shown::bytes).sum();
+        let mut bytes: usize = results.iter().map(EndpointRow::bytes).sum();
         while results.len() > max || bytes > BYTES_MAX {
             let Some(oldest) = results.pop_front() else { break };
             bytes -= oldest.bytes();
@@ -81,7 +81,7 @@ impl RecentResults {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Shown>> {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<EndpointRow>> {
         // A task that is unwound here leaves whole results.
         self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -131,7 +131,7 @@ mod tests {
     }
 
     fn values(recent: &RecentResults) -> Vec<String> {
-        let value = |shown: &Shown| match &shown.row.as_ref().expect("a row").values[0][1] {
+        let value = |shown: &EndpointRow| match &shown.row.as_ref().expect("a row").values[0][1] {
             Some(model::Value::Str(text)) => text.to_string(),
             other => panic!("{other:?}"),
         };
@@ -180,7 +180,7 @@ mod tests {
             recent.note(&message(&[&long]), &series, 1);
         }
 
-        let bytes: usize = recent.results().iter().map(Shown::bytes).sum();
+        let bytes: usize = recent.results().iter().map(EndpointRow::bytes).sum();
         assert!(bytes <= BYTES_MAX && recent.results().len() < 10);
 
         recent.note(&message(&[&"x".repeat(BYTES_MAX)]), &series, 1);

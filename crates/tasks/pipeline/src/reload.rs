@@ -8,7 +8,7 @@ use crate::nodes::alert::{Alert, continue_clocks};
 use crate::nodes::join;
 use crate::partition::Placement;
 use crate::shard::{RunningTask, Shard};
-use crate::task::{Restored, Task, demand};
+use crate::task::{RestoredLevels, Task, demand};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
@@ -186,7 +186,7 @@ impl Shard {
         (index, clock): (u64, Time),
         task: Arc<Task>,
         definition: Arc<[u8]>,
-        restored: Restored,
+        restored: RestoredLevels,
         effects: &mut Effects,
     ) {
         let Some(at) = self.position(&task.id) else { return self.start(task, definition, restored) };
@@ -295,8 +295,8 @@ mod tests {
         let task =
             || Arc::new(build("stream|from()|stateCount(lambda: TRUE)|httpOut('n')", EdgeKind::Stream));
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
-        shard.start(task(), Arc::default(), Restored::default());
-        shard.reload((1, 0), task(), Arc::default(), Restored::default(), &mut Effects::default());
+        shard.start(task(), Arc::default(), RestoredLevels::default());
+        shard.reload((1, 0), task(), Arc::default(), RestoredLevels::default(), &mut Effects::default());
         assert!(!shard.tasks[shard.position("t").expect("it runs")].is_allocated());
     }
 

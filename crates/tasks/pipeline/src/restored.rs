@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 /// The states from which alert nodes continue when they first see a group: the level and the time of each event
 /// that is not OK, by node name and event id.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Restored RestoredLevels"]
-pub struct Restored(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
+pub struct RestoredLevels(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
 
 type Table = BTreeMap<String, (Level, Time)>;
 
@@ -58,7 +57,7 @@ fn imported_key(id: &str) -> String {
     format!("{IMPORTED} {id}")
 }
 
-impl Restored {
+impl RestoredLevels {
     /// Notes when a restored alert left OK, if that was before its last event.
     pub fn set_begun(&mut self, node: &str, id: &str, level: Level, begun: Time) {
         self.0.entry(format!("{node}{BEGUN}")).or_default().insert(id.to_owned(), (level, begun));
@@ -102,7 +101,7 @@ impl Restored {
     }
 
     /// Replaces all resets by those of `new`. Returns true if they differ.
-    pub(crate) fn replace_resets(&mut self, new: Restored) -> bool {
+    pub(crate) fn replace_resets(&mut self, new: RestoredLevels) -> bool {
         let old: BTreeMap<String, Table> = self.0.extract_if(.., |name, _| name.ends_with(RESETS)).collect();
         let differs = old != new.0;
         self.0.extend(new.0);
@@ -110,7 +109,7 @@ impl Restored {
     }
 
     /// Replaces the tables of the node `to` by those of the node `from` in the task's previous run.
-    pub(crate) fn take_over(&mut self, to: &str, old: &mut Restored, from: &str) {
+    pub(crate) fn take_over(&mut self, to: &str, old: &mut RestoredLevels, from: &str) {
         for suffix in ["", BEGUN, INHERITED, IMPORTED, RESETS] {
             match old.0.remove(&format!("{from}{suffix}")) {
                 Some(table) => self.0.insert(format!("{to}{suffix}"), table),

@@ -20,13 +20,13 @@ pub use series::SeriesUse;
 pub(crate) use tasks::RunningTask;
 
 use crate::budget::{Budget, Share};
-use crate::endpoint::Shown;
+use crate::endpoint::EndpointRow;
 use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log};
 use crate::summary::{Activity, Records};
-use crate::task::{Failure, PANICKED, Restored, Task};
+use crate::task::{Failure, PANICKED, RestoredLevels, Task};
 use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -125,7 +125,7 @@ impl Shard {
 
     /// Starts a task with empty state. A task that runs under the same id is stopped first. A
     /// checkpoint keeps `definition`, so that the task can be built again.
-    pub fn start(&mut self, task: Arc<Task>, definition: Arc<[u8]>, restored: Restored) {
+    pub fn start(&mut self, task: Arc<Task>, definition: Arc<[u8]>, restored: RestoredLevels) {
         self.stop(&task.id);
         task.start(self.number);
         let ttl = task.group_ttl;
@@ -353,7 +353,7 @@ impl Shard {
     }
 
     /// Replaces the resets of all tasks. Each takes effect with the next point of its group.
-    pub fn set_resets(&mut self, mut by_task: BTreeMap<String, Restored>) {
+    pub fn set_resets(&mut self, mut by_task: BTreeMap<String, RestoredLevels>) {
         for running in self.tasks.iter_mut() {
             let id = &running.task.id;
             if running.restored.replace_resets(by_task.remove(&**id).unwrap_or_default()) {
@@ -377,7 +377,7 @@ impl Shard {
     }
 
     /// The rows of a task's endpoint in this shard. `None` if the task does not run here.
-    pub fn show(&self, task: &str, node: usize) -> Option<Vec<Shown>> {
+    pub fn show(&self, task: &str, node: usize) -> Option<Vec<EndpointRow>> {
         let running = &self.tasks[self.position(task)?];
         let operator = running.task.operators.get(node)?.as_ref()?;
         let states = running.states.get(node).and_then(Option::as_deref);

@@ -23,7 +23,7 @@ use std::any::Any;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use crate::node::needs::{AlertTopics, InlineHandler};
-pub use crate::restored::Restored;
+pub use crate::restored::RestoredLevels;
 pub use crate::rowwise::compile_lambda;
 
 /// The reason why a task takes no more points in a shard.

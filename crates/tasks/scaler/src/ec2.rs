@@ -16,7 +16,7 @@ impl Ec2 {
 
     pub(crate) async fn read(&self, name: &str) -> Result<ResourceState, Failure> {
         let response =
-            self.0.ask("DescribeAutoScalingGroups", &[("AutoScalingGroupNames.member.1", name)]).await?;
+            self.0.call("DescribeAutoScalingGroups", &[("AutoScalingGroupNames.member.1", name)]).await?;
         let capacity = element(&response, "DesiredCapacity").and_then(|text| text.trim().parse().ok());
         match capacity {
             Some(replicas) => Ok(ResourceState { replicas, state: Value::Null }),
@@ -29,10 +29,10 @@ impl Ec2 {
     pub(crate) async fn set(&self, name: &str, new: i64) -> Result<(), Failure> {
         let capacity = new.to_string();
         let parameters = [("AutoScalingGroupName", name), ("DesiredCapacity", &*capacity)];
-        self.0.ask("SetDesiredCapacity", &parameters).await.map(drop)
+        self.0.call("SetDesiredCapacity", &parameters).await.map(drop)
     }
 
     pub(crate) async fn ping(&self) -> Result<(), Failure> {
-        self.0.ask("DescribeAutoScalingGroups", &[("MaxRecords", "1")]).await.map(drop)
+        self.0.call("DescribeAutoScalingGroups", &[("MaxRecords", "1")]).await.map(drop)
     }
 }

@@ -1,6 +1,6 @@
 //! Requests to one of several equal servers.
 
-use http_client::{Fetched, fetch};
+use http_client::{FetchedResponse, fetch};
 use limits::Failure;
 use reqwest::RequestBuilder;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -23,7 +23,7 @@ impl Servers {
     }
 
     /// Sends the request that is made for the URL of a server.
-    pub async fn send(&self, request: impl Fn(&str) -> RequestBuilder) -> Result<Fetched, Failure> {
+    pub async fn send(&self, request: impl Fn(&str) -> RequestBuilder) -> Result<FetchedResponse, Failure> {
         let mut failure = Failure::Permanent("no server is configured".to_owned());
         for _ in &self.urls {
             let at = self.current.load(Relaxed) % self.urls.len();

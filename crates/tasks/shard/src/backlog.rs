@@ -91,8 +91,7 @@ impl Backlog {
     /// Waits until the backlog is below its maximum. One write may then exceed it, because a write that is larger than
     /// the maximum must still get through. Callers must add their bytes before they await anything else, so that only one
     /// waiter per thread exceeds the maximum.
-    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
-    pub async fn wait_for_room(&self) {
+    pub async fn wait_for_capacity(&self) {
         while !self.has_capacity() {
             let freed = self.freed.notified();
             self.has_waiters.store(true, SeqCst);
@@ -164,12 +163,12 @@ mod tests {
     fn writers_wait_while_too_much_is_in_use() {
         let backlog = Backlog::new(100, 1);
         backlog.add(99);
-        assert!(backlog.wait_for_room().now_or_never().is_some());
+        assert!(backlog.wait_for_capacity().now_or_never().is_some());
         backlog.add_events(1);
-        assert!(backlog.wait_for_room().now_or_never().is_none());
+        assert!(backlog.wait_for_capacity().now_or_never().is_none());
         assert_eq!((backlog.bytes(), backlog.event_bytes()), (100, 1));
         backlog.remove_events(1);
-        assert!(backlog.wait_for_room().now_or_never().is_some());
+        assert!(backlog.wait_for_capacity().now_or_never().is_some());
     }
 
     #[test]
@@ -177,21 +176,21 @@ mod tests {
         let backlog = Backlog::new(1 << 20, 2);
         backlog.add_entry(0, 1000);
         backlog.add_entry(1, 1000);
-        assert!(backlog.wait_for_room().now_or_never().is_some(), "its speed is not measured yet");
+        assert!(backlog.wait_for_capacity().now_or_never().is_some(), "its speed is not measured yet");
 
         // A hundred bytes take a second, and nine more entries are queued.
         backlog.remove_entry(1, 100, Duration::from_secs(1));
-        assert!(backlog.wait_for_room().now_or_never().is_some());
+        assert!(backlog.wait_for_capacity().now_or_never().is_some());
 
         backlog.add_entry(3, 200);
-        let mut waiting = std::pin::pin!(backlog.wait_for_room());
+        let mut waiting = std::pin::pin!(backlog.wait_for_capacity());
         assert!(waiting.as_mut().now_or_never().is_none());
 
         backlog.remove_entry(3, 200, Duration::from_secs(2));
         assert!(waiting.now_or_never().is_some(), "the waiter is notified");
 
         backlog.add_entry(0, 500_000);
-        assert!(backlog.wait_for_room().now_or_never().is_some(), "the other thread is not slow");
+        assert!(backlog.wait_for_capacity().now_or_never().is_some(), "the other thread is not slow");
     }
 
     #[test]
@@ -199,10 +198,10 @@ mod tests {
         let backlog = Backlog::new(usize::MAX, 1);
         backlog.add_entry(0, 2_000_000);
         backlog.remove_entry(0, 1000, Duration::from_secs(5));
-        assert!(backlog.wait_for_room().now_or_never().is_none());
+        assert!(backlog.wait_for_capacity().now_or_never().is_none());
         for _ in 0..100 {
             backlog.remove_entry(0, 10_000, Duration::from_millis(10));
         }
-        assert!(backlog.wait_for_room().now_or_never().is_some());
+        assert!(backlog.wait_for_capacity().now_or_never().is_some());
     }
 }

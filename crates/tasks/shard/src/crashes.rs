@@ -153,8 +153,7 @@ impl Crashes {
     }
 
     /// Records the crashes that other members report for a shard.
-    #[deprecated = "RENAME hear set_reported"]
-    pub fn hear(&self, shard: u32, crashes: Vec<Crash>) {
+    pub fn set_reported(&self, shard: u32, crashes: Vec<Crash>) {
         self.reported.lock().insert(shard, crashes);
     }
 

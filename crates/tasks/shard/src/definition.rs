@@ -3,7 +3,7 @@
 
 use model::Name;
 use pipeline::Server;
-use pipeline::compile::{Compiled, compile_with};
+use pipeline::compile::{CompiledScript, compile_with};
 use pipeline::nodes::deadman;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::partition::Placement;
@@ -93,7 +93,7 @@ pub fn compile_script(
     script: &str,
     vars: &BTreeMap<String, catalog::Var>,
     functions: &Functions,
-) -> Result<(TaskType, Compiled), DefinitionError> {
+) -> Result<(TaskType, CompiledScript), DefinitionError> {
     compile(script, vars, Mode::Task, &deadman::Settings::default(), functions)
 }
 
@@ -101,7 +101,7 @@ pub fn compile_script(
 pub fn compile_template(
     script: &str,
     functions: &Functions,
-) -> Result<(TaskType, Compiled), DefinitionError> {
+) -> Result<(TaskType, CompiledScript), DefinitionError> {
     compile(script, &BTreeMap::new(), Mode::Template, &deadman::Settings::default(), functions)
 }
 
@@ -111,7 +111,7 @@ fn compile(
     mode: Mode,
     deadman: &deadman::Settings,
     functions: &Functions,
-) -> Result<(TaskType, Compiled), DefinitionError> {
+) -> Result<(TaskType, CompiledScript), DefinitionError> {
     tick::re2::sharing(|| {
         let refused = |diagnostic| refused(script, diagnostic);
         let program = tick::parse(script).map_err(refused)?;

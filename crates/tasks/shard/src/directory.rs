@@ -1,6 +1,6 @@
 //! Maps the origin and tags of a shard's series to their numbers.
 
-use crate::series_memory::{Kept, Room};
+use crate::series_memory::{Quota, QuotaCharge};
 use hashbrown::HashTable;
 use model::{Origin, Series, SeriesTable, SourceRun, TagSet, Time};
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ pub struct Directory {
     /// Hash and number of each series, so that growing need not look at the series.
     index: HashTable<(u32, u32)>,
     hasher: foldhash::fast::FixedState,
-    names: Kept,
+    names: QuotaCharge,
     /// Number of series that the log defines.
     logged: u32,
     /// In a router's directory, the number of series that were restored or attributed to a write.
@@ -104,11 +104,11 @@ impl Directory {
     }
 
     /// Charges the names of its current and future series to `quota`.
-    pub fn charge_to(&mut self, quota: &Arc<Room>) {
+    pub fn charge_to(&mut self, quota: &Arc<Quota>) {
         self.names.enter(quota);
     }
 
-    pub fn shared_in(mut self, quota: &Arc<Room>) -> SharedDirectory {
+    pub fn shared_in(mut self, quota: &Arc<Quota>) -> SharedDirectory {
         self.charge_to(quota);
         Arc::new(Mutex::new(self))
     }
@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn only_writes_of_new_series_notify_the_quota() {
-        let quota = Room::new(1000);
+        let quota = Quota::new(1000);
         let was_notified = || quota.changed.notified().now_or_never().is_some();
         let directories = [Directory::default().shared_in(&quota)];
 

@@ -1,10 +1,10 @@
 //! The entries of a shard's log.
 
 use model::{Time, codec};
-use pipeline::node::Answer;
+use pipeline::node::NodeResponse;
 use pipeline::nodes::sideload::Content;
 use pipeline::shard::GroupSelector;
-use pipeline::task::Restored;
+use pipeline::task::RestoredLevels;
 use raft_log::{PROPOSAL_BYTES_MAX, Proposal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -66,8 +66,7 @@ impl Chain {
     }
 
     /// Advances to a proposal if it follows. Returns false if it must be ignored.
-    #[deprecated = "RENAME take advance"]
-    pub fn take(&mut self, link: Chain) -> bool {
+    pub fn advance(&mut self, link: Chain) -> bool {
         let before = if link.epoch == self.epoch { *self } else { Chain::begin(link.epoch) };
         let follows = before.next() == link;
         if follows {
@@ -120,13 +119,13 @@ pub enum TaskEntry {
         /// An encoded [`crate::definition::Run`].
         run: Vec<u8>,
         /// Event states that its alerts find in their topics.
-        restored: Restored,
+        restored: RestoredLevels,
         sources: Sources,
     },
     /// Its nodes flush their buffers, and its state is dropped.
     Stop { task: String },
     /// Replaces the resets of all alert nodes, by task. Needs cluster version 3.
-    Resets(BTreeMap<String, Restored>),
+    Resets(BTreeMap<String, RestoredLevels>),
     /// The shard has not observed its points for this many nanoseconds. Needs cluster version 4.
     Resume { gap: i64 },
     /// Drops the state of groups. Needs cluster version 4.
@@ -145,11 +144,9 @@ impl TaskEntry {
 
 /// An entry with neither points nor a task.
 #[derive(Clone, Debug, PartialEq)]
-#[deprecated = "RENAME Other AuxiliaryEntry"]
-pub enum Other {
+pub enum AuxiliaryEntry {
     Tick(Tick),
-    #[deprecated = "RENAME Answered Response"]
-    Answered(Answered),
+    Response(CallResponse),
 }
 
 /// The current time, for nodes with timers.
@@ -162,32 +159,31 @@ pub struct Tick {
 
 /// The response to a call of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Answered CallResponse"]
-pub struct Answered {
+pub struct CallResponse {
     pub clock: Time,
-    pub answer: Answer,
+    pub answer: NodeResponse,
 }
 
-impl Other {
+impl AuxiliaryEntry {
     pub fn kind(&self) -> u8 {
         match self {
-            Other::Tick(_) => kind::TICK,
-            Other::Answered(_) => kind::ANSWER,
+            AuxiliaryEntry::Tick(_) => kind::TICK,
+            AuxiliaryEntry::Response(_) => kind::ANSWER,
         }
     }
 
     pub fn encode(&self) -> Vec<u8> {
         match self {
-            Other::Tick(tick) => postcard::to_allocvec(tick),
-            Other::Answered(response) => postcard::to_allocvec(response),
+            AuxiliaryEntry::Tick(tick) => postcard::to_allocvec(tick),
+            AuxiliaryEntry::Response(response) => postcard::to_allocvec(response),
         }
         .expect("plain values always encode")
     }
 
-    pub fn decode(kind: u8, bytes: &[u8]) -> Result<Other, String> {
+    pub fn decode(kind: u8, bytes: &[u8]) -> Result<AuxiliaryEntry, String> {
         let other = match kind {
-            kind::TICK => postcard::from_bytes(bytes).map(Other::Tick),
-            kind::ANSWER => postcard::from_bytes(bytes).map(Other::Answered),
+            kind::TICK => postcard::from_bytes(bytes).map(AuxiliaryEntry::Tick),
+            kind::ANSWER => postcard::from_bytes(bytes).map(AuxiliaryEntry::Response),
             other => return Err(format!("unknown kind of entry {other}")),
         };
         other.map_err(|error| error.to_string())
@@ -195,8 +191,8 @@ impl Other {
 
     pub fn clock(&self) -> Time {
         match self {
-            Other::Tick(tick) => tick.clock,
-            Other::Answered(response) => response.clock,
+            AuxiliaryEntry::Tick(tick) => tick.clock,
+            AuxiliaryEntry::Response(response) => response.clock,
         }
     }
 }
@@ -209,12 +205,12 @@ mod tests {
     fn links_that_do_not_follow_are_ignored() {
         let first = Chain::begin(5).next();
         let mut chain = Chain::default();
-        assert!(!chain.take(Chain::default()));
-        assert!(chain.take(first));
-        assert!(!chain.take(first.next().next()));
-        assert!(chain.take(first.next()));
+        assert!(!chain.advance(Chain::default()));
+        assert!(chain.advance(first));
+        assert!(!chain.advance(first.next().next()));
+        assert!(chain.advance(first.next()));
         let other = Chain::begin(6);
-        assert!(!chain.take(other.next().next()));
-        assert!(chain.take(other.next()));
+        assert!(!chain.advance(other.next().next()));
+        assert!(chain.advance(other.next()));
     }
 }

@@ -3,10 +3,10 @@
 use crate::backlog::Backlog;
 use crate::entry::{Chain, Header, kind};
 use crate::queue::{Entry, Job, QueueDepth};
-use crate::recovery::Led;
+use crate::recovery::LeaderState;
 use crate::worker::Worker;
 use parking_lot::Mutex;
-use raft_log::{Committed, Content, Proposal};
+use raft_log::{CommittedEntry, Content, Proposal};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -35,7 +35,7 @@ impl Feed {
     }
 
     /// Starts feeding the worker, which first recovers the shard up to the last committed entry.
-    pub fn lead(&self) -> oneshot::Receiver<Result<Led, String>> {
+    pub fn lead(&self) -> oneshot::Receiver<Result<LeaderState, String>> {
         let (reply, loaded) = oneshot::channel();
         let mut state = self.state.lock();
         state.leading = true;
@@ -79,12 +79,12 @@ impl Feed {
 
     /// Passes on a committed entry. Returns false if it does not follow the leader's previous proposal, and is ignored.
     /// The result is meaningless on a member that has not seen the start of the leader's chain.
-    pub fn pass(&self, entry: Committed) -> bool {
+    pub fn pass(&self, entry: CommittedEntry) -> bool {
         let mut state = self.state.lock();
         state.committed = entry.id.index;
         let follows = match &entry.content {
             Content::Proposal(points) if points.kind == kind::POINTS => {
-                Header::read(&points.bytes).is_some_and(|header| state.chain.take(header.chain))
+                Header::read(&points.bytes).is_some_and(|header| state.chain.advance(header.chain))
             }
             _ => true,
         };
@@ -98,13 +98,13 @@ impl Feed {
 
     /// Queues an entry that this member committed by itself, with its decoded points. The caller must run it, or wake the
     /// worker.
-    pub fn pass_points(&self, entry: Committed, bytes: usize, points: model::Entry) {
+    pub fn pass_points(&self, entry: CommittedEntry, bytes: usize, points: model::Entry) {
         self.state.lock().committed = entry.id.index;
         let entry = self.entry(entry, Some((bytes, points)));
         self.worker.push_entry(entry);
     }
 
-    fn entry(&self, committed: Committed, points: Option<(usize, model::Entry)>) -> Entry {
+    fn entry(&self, committed: CommittedEntry, points: Option<(usize, model::Entry)>) -> Entry {
         let (bytes, points) = match (points, &committed.content) {
             (Some((bytes, points)), _) => (bytes, Some(points)),
             // The worker ignores checkpoint entries, so they add nothing to its backlog.

@@ -3,10 +3,10 @@
 use crate::changes::{Change, Changes};
 use crate::crashes::{self, Crash};
 use crate::definition::{Definition, Run};
-use crate::entry::{Answered, Chain, Header, Other, TaskEntry, Tick, group, kind};
+use crate::entry::{AuxiliaryEntry, CallResponse, Chain, Header, TaskEntry, Tick, group, kind};
 use crate::pending_calls::PendingCalls;
 use crate::saved;
-use crate::taken::Taken;
+use crate::taken::LastWrites;
 use pipeline::node::{Call, Write};
 use pipeline::partition::Placement;
 use std::sync::Arc;
@@ -62,18 +62,18 @@ fn entries(samples: &mut Samples) {
     samples.example("task definition with a placement", &placed, Definition::encode, Definition::decode);
     samples.generated(
         "tick entry",
-        |tick: &Tick| Other::Tick(tick.clone()).encode(),
-        |bytes| match Other::decode(kind::TICK, bytes)? {
-            Other::Tick(tick) => Ok(tick),
+        |tick: &Tick| AuxiliaryEntry::Tick(tick.clone()).encode(),
+        |bytes| match AuxiliaryEntry::decode(kind::TICK, bytes)? {
+            AuxiliaryEntry::Tick(tick) => Ok(tick),
             other => Err(format!("it is {other:?}")),
         },
     );
 
     samples.generated(
         "response entry",
-        |response: &Answered| Other::Answered(response.clone()).encode(),
-        |bytes| match Other::decode(kind::ANSWER, bytes)? {
-            Other::Answered(response) => Ok(response),
+        |response: &CallResponse| AuxiliaryEntry::Response(response.clone()).encode(),
+        |bytes| match AuxiliaryEntry::decode(kind::ANSWER, bytes)? {
+            AuxiliaryEntry::Response(response) => Ok(response),
             other => Err(format!("it is {other:?}")),
         },
     );
@@ -83,7 +83,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.constants("checkpoint key", "tasks/shard/src/saved.rs");
     samples.bytes("key prefix of shard 5", &saved::prefix(5));
     samples.postcard::<Changes>("checkpoint changes");
-    samples.postcard::<(Taken, Chain)>("last writes");
+    samples.postcard::<(LastWrites, Chain)>("last writes");
     samples.postcard::<Vec<Write>>("loopback writes");
 
     let mut pending_calls = PendingCalls::default();

@@ -1,11 +1,11 @@
 //! The job queue of a worker.
 
-use crate::recovery::Led;
-use crate::running::POINTS_AT_ONCE;
+use crate::recovery::LeaderState;
+use crate::running::POINTS_PER_PART;
 use parking_lot::{Condvar, Mutex};
 use pipeline::Shard;
-use pipeline::endpoint::Shown;
-use raft_log::Committed;
+use pipeline::endpoint::EndpointRow;
+use raft_log::CommittedEntry;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -25,12 +25,12 @@ pub enum Job {
         generation: u64,
         /// The last entry that is committed.
         upto: u64,
-        reply: oneshot::Sender<Result<Led, String>>,
+        reply: oneshot::Sender<Result<LeaderState, String>>,
     },
     /// Another member leads the shard.
     Unlead { shard: u32 },
     /// The rows of a node's endpoint.
-    Show { shard: u32, task: String, node: usize, reply: oneshot::Sender<Option<Vec<Shown>>> },
+    Show { shard: u32, task: String, node: usize, reply: oneshot::Sender<Option<Vec<EndpointRow>>> },
     /// Reads all of the worker's shards.
     Read(Reader),
     /// The time in nanoseconds that the longest idle `part` of a shard's groups has been idle.
@@ -55,7 +55,7 @@ impl Job {
     /// An entry that publishes nothing before all of it has run.
     fn is_small_entry(&self) -> bool {
         let Job::Entry(entry) = self else { return false };
-        entry.points.as_ref().is_none_or(|points| points.points() <= POINTS_AT_ONCE)
+        entry.points.as_ref().is_none_or(|points| points.points() <= POINTS_PER_PART)
     }
 
     /// Whether this job makes the unfinished work on a shard obsolete.
@@ -70,7 +70,7 @@ impl Job {
 
 pub struct Entry {
     pub shard: u32,
-    pub committed: Committed,
+    pub committed: CommittedEntry,
     /// The points of the entry, if they need not be decoded.
     pub points: Option<model::Entry>,
     /// Bytes in the backlog.

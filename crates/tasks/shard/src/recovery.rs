@@ -7,11 +7,11 @@ use crate::clock::Clock;
 use crate::crashes::Crashes;
 use crate::definition::{Definition, Run};
 use crate::directory::Directory;
-use crate::entry::{Chain, HEADER, Header, Other, TaskEntry, clock_of, group, kind};
+use crate::entry::{AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, clock_of, group, kind};
 use crate::quarantine::Quarantine;
 use crate::running::{Context, RunningShard};
 use crate::saved::{CLOCK, LOOPBACK, SavedShard, TAKEN};
-use crate::taken::{FREE_SERIES, Taken};
+use crate::taken::{FREE_SERIES, LastWrites};
 use crate::tasks::Tasks;
 use crate::world::{World, publish};
 use jiff::tz::TimeZone;
@@ -56,10 +56,9 @@ pub struct Recovery {
 }
 
 /// The state of a shard that its new leader needs.
-#[deprecated = "RENAME Led LeaderState"]
-pub struct Led {
+pub struct LeaderState {
     pub directory: Directory,
-    pub taken: Taken,
+    pub taken: LastWrites,
     /// The revisions of the runs in the shard, by task id.
     pub runs: BTreeMap<String, u64>,
     /// The clock of the last entry.
@@ -82,7 +81,12 @@ impl Recovery {
     }
 
     /// Loads the checkpoint of a shard, and scans the log after it up to the entry `upto`.
-    pub fn load(&self, number: u32, generation: u64, upto: u64) -> Result<(RunningShard, Led), String> {
+    pub fn load(
+        &self,
+        number: u32,
+        generation: u64,
+        upto: u64,
+    ) -> Result<(RunningShard, LeaderState), String> {
         let saved = SavedShard::new(&self.state, number);
         let before = saved.position().map_err(text)?;
         let position = before.clone().unwrap_or_default();
@@ -148,8 +152,8 @@ impl Recovery {
     }
 
     /// Scans the log for the state that the leader needs.
-    fn read_ahead(&self, running: &RunningShard, from: u64, upto: u64) -> Result<Led, String> {
-        let mut leader = Led {
+    fn read_ahead(&self, running: &RunningShard, from: u64, upto: u64) -> Result<LeaderState, String> {
+        let mut leader = LeaderState {
             directory: Directory::of(running.shard.series()),
             taken: running.taken.clone(),
             runs: running.runs(),
@@ -233,13 +237,13 @@ impl Recovery {
     }
 }
 
-impl Led {
+impl LeaderState {
     /// Notes an entry that is not run yet. Fails for those that are skipped when they are run.
     fn note(&mut self, proposal: &Proposal, chain: &mut Chain, decoder: &mut Decoder) -> Result<(), String> {
         match proposal.kind {
             kind::POINTS => {
                 let header = Header::read(&proposal.bytes).ok_or("it is too short")?;
-                if !chain.take(header.chain) {
+                if !chain.advance(header.chain) {
                     return Ok(());
                 }
 
@@ -254,8 +258,8 @@ impl Led {
                     self.directory = Directory::default();
                 }
 
-                self.taken.take(header.sender, header.number, entry.clock);
-                self.taken.take_named(&entry.named, entry.clock);
+                self.taken.record(header.sender, header.number, entry.clock);
+                self.taken.record_named(&entry.named, entry.clock);
                 self.clock = entry.clock;
             }
             kind::TASK => match TaskEntry::decode(&proposal.bytes)? {
@@ -267,7 +271,9 @@ impl Led {
                     self.runs.insert(id.to_string(), run.revision);
                 }
             },
-            kind::TICK | kind::ANSWER => self.clock = Other::decode(proposal.kind, &proposal.bytes)?.clock(),
+            kind::TICK | kind::ANSWER => {
+                self.clock = AuxiliaryEntry::decode(proposal.kind, &proposal.bytes)?.clock()
+            }
             _ => {}
         }
         Ok(())

@@ -3,7 +3,7 @@
 use crate::changes::Changes;
 use crate::pending_calls::PendingCalls;
 use crate::saved::{CLOCK, LOOPBACK, POSITION, SavedShard, TAKEN, prefix};
-use crate::taken::{Taken, loopback_number, loopback_sender};
+use crate::taken::{LastWrites, loopback_number, loopback_sender};
 use crate::tasks::Tasks;
 use jiff::tz::TimeZone;
 use model::{Identity, Name, Time};
@@ -20,10 +20,10 @@ type Error = Box<dyn std::error::Error>;
 
 /// The unfinished work of the old shards.
 #[derive(Default)]
-struct Unfinished {
+struct UnfinishedWork {
     calls: Vec<(Arc<Task>, Call)>,
     writes: Vec<Write>,
-    taken: Vec<Taken>,
+    taken: Vec<LastWrites>,
 }
 
 /// The changes that replace the checkpoints of `from` shards with those of `to` shards. These are at `position`, which must
@@ -36,7 +36,7 @@ pub fn reshard(
 ) -> Result<Batch, Error> {
     let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None).with_lifetimes(lifetimes);
     let mut batch = Batch::new();
-    let mut unfinished = Unfinished::default();
+    let mut unfinished = UnfinishedWork::default();
     let mut clock = 0;
     for number in 0..from {
         let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
@@ -70,7 +70,7 @@ pub fn reshard(
     Ok(batch)
 }
 
-impl Unfinished {
+impl UnfinishedWork {
     fn load(&mut self, saved: &SavedShard<'_>, shard: &Shard) -> Result<(), Error> {
         let mut pending = PendingCalls::default();
         pending.load(saved)?;

@@ -3,11 +3,11 @@
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::Run;
-use crate::entry::{self, Chain, HEADER, Header, Other, TaskEntry, kind};
+use crate::entry::{self, AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, kind};
 use crate::pending_calls::PendingCalls;
 use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN};
 use crate::schedule::Schedule;
-use crate::taken::{FREE_SERIES, Taken, loopback_number};
+use crate::taken::{FREE_SERIES, LastWrites, loopback_number};
 use crate::tasks::Tasks;
 use crate::world::{Checkpoint, World, publish};
 use model::codec::Decoder;
@@ -15,7 +15,7 @@ use model::{Identity, Time};
 use pipeline::Shard;
 use pipeline::node::{Effects, Request, Write};
 use pipeline::task::Failure;
-use raft_log::{Committed, Content, Position, Proposal};
+use raft_log::{CommittedEntry, Content, Position, Proposal};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,8 +27,7 @@ const SUMMARIES_INTERVAL: Duration = Duration::from_secs(300);
 
 /// A larger entry runs in parts of this many points, and publishes the events of each part. All events of a large write
 /// could need more memory than a small server has.
-#[deprecated = "RENAME POINTS_AT_ONCE POINTS_PER_PART"]
-pub const POINTS_AT_ONCE: usize = 5000;
+pub const POINTS_PER_PART: usize = 5000;
 
 /// Maximum number of calls without a response that a replay repeats.
 const REPLAYED_CALLS_MAX: usize = 10_000;
@@ -46,7 +45,7 @@ pub struct RunningShard {
     saved: u64,
     /// The clock of the last entry that had one; 0 before the first.
     pub clock: Time,
-    pub taken: Taken,
+    pub taken: LastWrites,
     pub chain: Chain,
     decoder: Decoder,
     /// Points that its tasks wrote back and that may not be logged yet, in order.
@@ -80,7 +79,7 @@ impl RunningShard {
             saved: position.id.index,
             position,
             clock: 0,
-            taken: Taken::default(),
+            taken: LastWrites::default(),
             chain: Chain::default(),
             decoder: Decoder::new(),
             loopback: VecDeque::new(),
@@ -157,7 +156,7 @@ impl RunningShard {
     /// they need not be decoded. An entry that cannot be used is skipped: it must not keep the shard from the next.
     pub fn apply(
         &mut self,
-        entry: Committed,
+        entry: CommittedEntry,
         points: Option<model::Entry>,
         admitted: bool,
         cx: Context<'_>,
@@ -209,7 +208,7 @@ impl RunningShard {
         match proposal.kind {
             kind::POINTS => {
                 let header = Header::read(&proposal.bytes).ok_or("it is too short")?;
-                if !self.chain.take(header.chain) {
+                if !self.chain.advance(header.chain) {
                     return Ok(());
                 }
 
@@ -218,13 +217,13 @@ impl RunningShard {
                     None => self.read_points(&proposal.bytes[HEADER..], admitted)?,
                 };
 
-                self.taken.take(header.sender, header.number, entry.clock);
-                for duplicate in self.taken.take_named(&entry.named, entry.clock) {
+                self.taken.record(header.sender, header.number, entry.clock);
+                for duplicate in self.taken.record_named(&entry.named, entry.clock) {
                     entry.remove_lines(&duplicate);
                 }
 
                 self.clock = entry.clock;
-                if entry.points() > POINTS_AT_ONCE {
+                if entry.points() > POINTS_PER_PART {
                     self.apply_in_parts(index, entry, cx.world, effects);
                 } else {
                     self.shard.apply(index, entry, effects);
@@ -241,7 +240,7 @@ impl RunningShard {
                 Ok(())
             }
             entry_kind => {
-                self.apply_auxiliary(index, Other::decode(entry_kind, &proposal.bytes)?, effects);
+                self.apply_auxiliary(index, AuxiliaryEntry::decode(entry_kind, &proposal.bytes)?, effects);
                 Ok(())
             }
         }
@@ -261,7 +260,7 @@ impl RunningShard {
         let without_points = model::Entry { clock, new_series, ..model::Entry::default() };
         self.shard.apply_part(&mut identity, without_points, effects);
 
-        for part in entry.parts(POINTS_AT_ONCE) {
+        for part in entry.parts(POINTS_PER_PART) {
             self.shard.apply_part(&mut identity, part, effects);
             // The entry is not to blame if the process crashes while `publish` blocks.
             self.marks.done(self.number);
@@ -332,10 +331,10 @@ impl RunningShard {
         effects.revisions.extend(new.map(|event| self.revision(&event.task)));
     }
 
-    fn apply_auxiliary(&mut self, index: u64, entry: Other, effects: &mut Effects) {
+    fn apply_auxiliary(&mut self, index: u64, entry: AuxiliaryEntry, effects: &mut Effects) {
         self.clock = entry.clock();
         match entry {
-            Other::Tick(tick) => {
+            AuxiliaryEntry::Tick(tick) => {
                 let before = self.shard.groups();
                 self.shard.tick(index, tick.clock, tick.idle, effects);
                 if let Some(idle) = tick.idle {
@@ -349,11 +348,11 @@ impl RunningShard {
                     );
                 }
             }
-            Other::Answered(response) => {
+            AuxiliaryEntry::Response(response) => {
                 if response.answer.last {
                     self.pending_calls.remove(response.answer.call);
                 }
-                self.shard.answer(index, response.clock, &response.answer, effects);
+                self.shard.apply_response(index, response.clock, &response.answer, effects);
             }
         }
     }

@@ -43,7 +43,7 @@ impl<'a> SavedShard<'a> {
 }
 
 impl Source for SavedShard<'_> {
-    fn scan(&self, prefix: &[u8], visit: checkpoint::Each<'_>) -> Result<(), checkpoint::Error> {
+    fn scan(&self, prefix: &[u8], visit: checkpoint::Visitor<'_>) -> Result<(), checkpoint::Error> {
         let whole = [&self.prefix, prefix].concat();
         let mut result = Ok(());
         let scanned = self.state.scan_from(Family::Checkpoints, &whole, &whole, |key, value| {

@@ -21,12 +21,12 @@ pub struct Schedule {
     saved_at: Instant,
     saved_bytes: usize,
     save_time: Duration,
-    unsaved: Option<Unsaved>,
+    unsaved: Option<UnsavedWork>,
 }
 
 /// The entries since the last checkpoint.
 #[derive(Default)]
-struct Unsaved {
+struct UnsavedWork {
     bytes: usize,
     replay_time: Duration,
     is_urgent: bool,

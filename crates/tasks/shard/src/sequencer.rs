@@ -2,8 +2,8 @@
 
 use crate::directory::{Directory, SharedDirectory};
 use crate::entry::{Chain, Header};
-use crate::recovery::Led;
-use crate::series_memory::Room;
+use crate::recovery::LeaderState;
+use crate::series_memory::Quota;
 use crate::taken::FREE_SERIES;
 use model::{Entry, NamedWrite, Time};
 use std::sync::Arc;
@@ -12,15 +12,14 @@ pub struct Sequencer {
     /// The series of the shard since they were last freed.
     pub directory: SharedDirectory,
     /// The quota that the directory is charged to.
-    quota: Arc<Room>,
+    quota: Arc<Quota>,
     chain: Chain,
-    taken: crate::taken::Taken,
+    taken: crate::taken::LastWrites,
     clock: Time,
 }
 
 /// A write, encoded as the next log entry. The sequencer is unchanged until [`Sequencer::accept`].
-#[deprecated = "RENAME Sequenced SequencedWrite"]
-pub struct Sequenced {
+pub struct SequencedWrite {
     pub bytes: Vec<u8>,
     header: Header,
     named: Vec<NamedWrite>,
@@ -31,7 +30,7 @@ pub struct Sequenced {
 
 impl Sequencer {
     /// Continues from the end of the log.
-    pub fn new(epoch: u64, leader: &mut Led, quota: Arc<Room>) -> Sequencer {
+    pub fn new(epoch: u64, leader: &mut LeaderState, quota: Arc<Quota>) -> Sequencer {
         let directory = std::mem::take(&mut leader.directory).shared_in(&quota);
         Sequencer {
             directory,
@@ -47,7 +46,7 @@ impl Sequencer {
         self.taken.series_freed_at().map_or(Time::MIN, |clock| clock + 1)
     }
 
-    pub fn taken(&self) -> &crate::taken::Taken {
+    pub fn taken(&self) -> &crate::taken::LastWrites {
         &self.taken
     }
 
@@ -57,15 +56,14 @@ impl Sequencer {
     }
 
     /// Returns true if the shard has this write, or a later one of its sender.
-    #[deprecated = "RENAME has_taken has_accepted"]
-    pub fn has_taken(&self, (sender, number): (u64, u64)) -> bool {
+    pub fn has_accepted(&self, (sender, number): (u64, u64)) -> bool {
         number <= self.taken.last(sender)
     }
 
     /// Encodes a write, which must use the shard's series numbers, as the next entry. Its clock is `clock`, or just after
     /// that of the previous entry. A duplicate write becomes an entry that is ignored when the log is run.
-    pub fn next(&self, (sender, number): (u64, u64), clock: Time, entry: &mut Entry) -> Sequenced {
-        let chain = if self.has_taken((sender, number)) { Chain::default() } else { self.chain.next() };
+    pub fn next(&self, (sender, number): (u64, u64), clock: Time, entry: &mut Entry) -> SequencedWrite {
+        let chain = if self.has_accepted((sender, number)) { Chain::default() } else { self.chain.next() };
         let header = Header { sender, number, chain };
         let clock = clock.max(self.clock + 1);
 
@@ -76,15 +74,15 @@ impl Sequencer {
         let series = directory.len();
         drop(directory);
 
-        Sequenced { bytes: header.encode(entry), header, named: entry.named.clone(), clock, series }
+        SequencedWrite { bytes: header.encode(entry), header, named: entry.named.clone(), clock, series }
     }
 
     /// Advances past an entry that was logged or proposed.
-    pub fn accept(&mut self, entry: &Sequenced) {
+    pub fn accept(&mut self, entry: &SequencedWrite) {
         let Header { sender, number, chain } = entry.header;
         self.directory.lock().set_logged(entry.series);
-        self.taken.take(sender, number, entry.clock);
-        self.taken.take_named(&entry.named, entry.clock);
+        self.taken.record(sender, number, entry.clock);
+        self.taken.record_named(&entry.named, entry.clock);
         self.chain = chain;
         self.clock = entry.clock;
 

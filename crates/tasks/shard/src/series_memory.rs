@@ -11,19 +11,18 @@ const ENTRY_BYTES: usize = 128;
 #[derive(Debug)]
 pub struct SeriesMemory {
     /// For the series of the router and of recordings. New series are refused while it is full.
-    pub series: Arc<Room>,
+    pub series: Arc<Quota>,
     /// For the series of the shards that this member leads. They share their names with the router's.
-    pub logged: Arc<Room>,
+    pub logged: Arc<Quota>,
     /// For the router's measurements. They have a separate quota because they must be learned again after a restart.
-    pub measurements: Arc<Room>,
+    pub measurements: Arc<Quota>,
     /// For raw keys, which the router can forget.
-    pub keys: Arc<Room>,
+    pub keys: Arc<Quota>,
 }
 
 /// A memory limit that several owners share.
 #[derive(Debug)]
-#[deprecated = "RENAME Room Quota"]
-pub struct Room {
+pub struct Quota {
     bytes_max: usize,
     bytes: AtomicUsize,
     /// Most of the content is freed once the quota is reached. Until then it may use twice the limit.
@@ -34,9 +33,8 @@ pub struct Room {
 
 /// The bytes that one owner has charged to a [`Quota`]. Dropping it releases them.
 #[derive(Debug, Default)]
-#[deprecated = "RENAME Kept QuotaCharge"]
-pub struct Kept {
-    quota: Option<Arc<Room>>,
+pub struct QuotaCharge {
+    quota: Option<Arc<Quota>>,
     bytes: usize,
 }
 
@@ -44,14 +42,14 @@ impl SeriesMemory {
     /// Allows `bytes_max` for series, and a quarter of that each for measurements and keys.
     pub fn new(bytes_max: u64) -> SeriesMemory {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-        let [series, logged, measurements, keys] = [1, 1, 4, 4].map(|parts| Room::new(bytes_max / parts));
+        let [series, logged, measurements, keys] = [1, 1, 4, 4].map(|parts| Quota::new(bytes_max / parts));
         SeriesMemory { series, logged, measurements, keys }
     }
 }
 
-impl Room {
-    pub fn new(bytes_max: usize) -> Arc<Room> {
-        Arc::new(Room {
+impl Quota {
+    pub fn new(bytes_max: usize) -> Arc<Quota> {
+        Arc::new(Quota {
             bytes_max,
             bytes: AtomicUsize::new(0),
             is_reclaimable: AtomicBool::new(false),
@@ -80,16 +78,16 @@ impl Room {
     }
 }
 
-impl Kept {
+impl QuotaCharge {
     /// An empty charge.
-    pub fn new(quota: &Arc<Room>) -> Kept {
-        Kept { quota: Some(quota.clone()), bytes: 0 }
+    pub fn new(quota: &Arc<Quota>) -> QuotaCharge {
+        QuotaCharge { quota: Some(quota.clone()), bytes: 0 }
     }
 
     /// Moves the charge to another quota.
-    pub fn enter(&mut self, quota: &Arc<Room>) {
+    pub fn enter(&mut self, quota: &Arc<Quota>) {
         let bytes = std::mem::take(self).bytes;
-        *self = Kept::new(quota);
+        *self = QuotaCharge::new(quota);
         self.set(bytes);
     }
 
@@ -122,7 +120,7 @@ impl Kept {
     }
 }
 
-impl Drop for Kept {
+impl Drop for QuotaCharge {
     fn drop(&mut self) {
         self.set(0);
     }

@@ -44,10 +44,9 @@ pub fn is_loopback(sender: u64) -> bool {
 
 /// Number and clock of the last write of each sender.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Taken LastWrites"]
-pub struct Taken(BTreeMap<u64, (u64, i64)>);
+pub struct LastWrites(BTreeMap<u64, (u64, i64)>);
 
-impl Taken {
+impl LastWrites {
     /// The number of the sender's last write; 0 before the first.
     pub fn last(&self, sender: u64) -> u64 {
         self.0.get(&sender).map_or(0, |&(number, _)| number)
@@ -64,12 +63,11 @@ impl Taken {
     }
 
     /// Remembers the names of merged writes. Returns the lines of those that were known.
-    #[deprecated = "RENAME take_named record_named"]
-    pub fn take_named(&mut self, writes: &[NamedWrite], clock: i64) -> Vec<Range<u32>> {
+    pub fn record_named(&mut self, writes: &[NamedWrite], clock: i64) -> Vec<Range<u32>> {
         let mut duplicates = Vec::new();
         for write in writes {
             if self.last(write.name) == 0 {
-                self.take(write.name, NAMED, clock);
+                self.record(write.name, NAMED, clock);
             } else {
                 duplicates.push(write.ordinals.clone());
             }
@@ -78,8 +76,7 @@ impl Taken {
     }
 
     /// Remembers a write. When there are too many senders, the half that has been silent longest is forgotten.
-    #[deprecated = "RENAME take record"]
-    pub fn take(&mut self, sender: u64, number: u64, clock: i64) {
+    pub fn record(&mut self, sender: u64, number: u64, clock: i64) {
         self.0.insert(sender, (number, clock));
         if self.0.len() > SENDERS_MAX {
             let mut clocks: Vec<i64> = self.0.values().map(|&(_, clock)| clock).collect();
@@ -104,10 +101,10 @@ mod tests {
 
     #[test]
     fn the_longest_silent_senders_are_forgotten_first() {
-        let mut taken = Taken::default();
-        taken.take(loopback_sender(3), 1, -1);
+        let mut taken = LastWrites::default();
+        taken.record(loopback_sender(3), 1, -1);
         for sender in 0..SENDERS_MAX as u64 {
-            taken.take(sender, 1, sender as i64);
+            taken.record(sender, 1, sender as i64);
         }
         let newest = SENDERS_MAX as u64 - 1;
         assert_eq!([0, newest, loopback_sender(3)].map(|sender| taken.last(sender)), [0, 1, 1]);

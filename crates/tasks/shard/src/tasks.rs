@@ -53,8 +53,7 @@ impl Tasks {
     }
 
     /// Builds a task for a single private shard. `task_master` is the prefix of its anonymous topics.
-    #[deprecated = "RENAME build_alone build_unsharded"]
-    pub fn build_alone(
+    pub fn build_unsharded(
         &self,
         definition: &Definition,
         task_master: &str,

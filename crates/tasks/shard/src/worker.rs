@@ -319,9 +319,9 @@ mod tests {
     use crate::clock::Clock;
     use crate::crashes::Crashes;
 
-    use crate::recovery::{Led, Settings};
+    use crate::recovery::{LeaderState, Settings};
     use crate::tasks::Tasks;
-    use crate::world::Nowhere;
+    use crate::world::NullWorld;
     use store::{DataDir, State};
 
     const SHARD: u32 = 2;
@@ -341,13 +341,13 @@ mod tests {
         let statuses = Arc::new(ShardStatuses::new(4));
         Arc::new(Worker::new(
             Arc::new(recovery),
-            Arc::new(Nowhere),
+            Arc::new(NullWorld),
             Arc::new(Backlog::new(1 << 20, 1)),
             statuses,
         ))
     }
 
-    fn lead(worker: &Worker) -> Result<Led, String> {
+    fn lead(worker: &Worker) -> Result<LeaderState, String> {
         let (reply, response) = tokio::sync::oneshot::channel();
         worker.push(Job::Lead { shard: SHARD, generation: 1, upto: 0, reply });
         response.blocking_recv().unwrap()

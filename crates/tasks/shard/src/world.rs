@@ -62,10 +62,9 @@ pub(crate) fn publish(world: &dyn World, effects: &mut Effects) {
 }
 
 /// A world that discards everything, for tests.
-#[deprecated = "RENAME Nowhere NullWorld"]
-pub struct Nowhere;
+pub struct NullWorld;
 
-impl World for Nowhere {
+impl World for NullWorld {
     fn publish(&self, _: Vec<(Event, u64)>) {}
     fn save(&self, _: Checkpoint) {}
     fn call(&self, _: Vec<Arc<Call>>) {}

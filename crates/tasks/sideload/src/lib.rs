@@ -19,8 +19,7 @@ const FILES_MAX: usize = 100_000;
 const DEPTH_MAX: usize = 64;
 
 /// Reads a directory. Only the values that the node uses are kept.
-#[deprecated = "RENAME folder directory"]
-pub fn folder(root: &Path, node: &Sideload) -> Result<Content, String> {
+pub fn directory(root: &Path, node: &Sideload) -> Result<Content, String> {
     let failed = |why: String| {
         format!("failed to update sideload cache for source file {:?}: {why}", root.display().to_string())
     };
@@ -175,7 +174,7 @@ mod tests {
 
     fn node(keys: &[&str], string_keys: &[&str]) -> Sideload {
         let owned = |keys: &[&str]| keys.iter().map(|key| (*key).to_owned()).collect();
-        let source = Source::Folder(String::new());
+        let source = Source::Directory(String::new());
         Sideload { node: "sideload2".into(), source, keys: owned(keys), string_keys: owned(string_keys) }
     }
 
@@ -193,7 +192,7 @@ mod tests {
         at(dir.path(), "all.yaml", "");
         at(dir.path(), "readme.txt", "v: 1");
 
-        let content = folder(dir.path(), &node(&["v", "w"], &[])).expect("it reads");
+        let content = directory(dir.path(), &node(&["v", "w"], &[])).expect("it reads");
         let places: Vec<&str> = content.places().into_iter().collect();
         assert_eq!(places, ["all.yaml", "host/a.yml", "host/b.json", "readme.txt"]);
 
@@ -215,16 +214,16 @@ mod tests {
         ] {
             let dir = tempfile::tempdir().expect("a directory");
             at(dir.path(), name, text);
-            let error = folder(dir.path(), &node(&[], &[])).expect_err(name);
+            let error = directory(dir.path(), &node(&[], &[])).expect_err(name);
             assert!(error.contains(expected) && error.contains(name), "{error}");
         }
 
         let dir = tempfile::tempdir().expect("a directory");
-        assert!(folder(&dir.path().join("none"), &node(&[], &[])).is_err());
+        assert!(directory(&dir.path().join("none"), &node(&[], &[])).is_err());
 
         at(dir.path(), "a.yml", "v: 1");
         assert!(
-            folder(&dir.path().join("a.yml"), &node(&[], &[]))
+            directory(&dir.path().join("a.yml"), &node(&[], &[]))
                 .expect_err("not a directory")
                 .contains("must be a directory")
         );
@@ -240,15 +239,15 @@ mod tests {
 
         // A file with an unknown extension is not opened.
         pipe("pipe");
-        assert!(folder(dir.path(), &node(&[], &[])).is_ok());
+        assert!(directory(dir.path(), &node(&[], &[])).is_ok());
 
         pipe("a.yml");
-        let error = folder(dir.path(), &node(&[], &[])).expect_err("a pipe");
+        let error = directory(dir.path(), &node(&[], &[])).expect_err("a pipe");
         assert!(error.contains("a.yml") && error.contains("not a regular file"), "{error}");
 
         std::fs::remove_file(dir.path().join("a.yml")).expect("it was there");
         symlink("/dev/zero", dir.path().join("b.json")).expect("a link");
-        let error = folder(dir.path(), &node(&[], &[])).expect_err("a device");
+        let error = directory(dir.path(), &node(&[], &[])).expect_err("a device");
         assert!(error.contains("b.json") && error.contains("not a regular file"), "{error}");
     }
 
@@ -258,7 +257,7 @@ mod tests {
         let file = std::fs::File::create(dir.path().join("a.yml")).expect("a file");
         file.set_len(BYTES_MAX + 1).expect("it grows");
         assert!(
-            folder(dir.path(), &node(&[], &[])).expect_err("it is too large").contains("more than 64 MB")
+            directory(dir.path(), &node(&[], &[])).expect_err("it is too large").contains("more than 64 MB")
         );
     }
 
@@ -285,7 +284,7 @@ mod tests {
             let dir = tempfile::tempdir().expect("a directory");
             at(dir.path(), "a.yml", &format!("v: {written}\n"));
             for (string_keys, expected) in [(&[][..], typed), (&["v"], string)] {
-                let content = folder(dir.path(), &node(&["v"], string_keys)).expect(written);
+                let content = directory(dir.path(), &node(&["v"], string_keys)).expect(written);
                 assert_eq!(content.lookup(&["a.yml".to_owned()], "v"), Some(&expected), "{written}");
             }
         }
@@ -312,7 +311,7 @@ mod tests {
         symlink(".", dir.path().join("cycle")).expect("a link");
 
         for (root, place) in [("", "host/a.JSON"), ("host", "a.JSON")] {
-            let content = folder(&dir.path().join(root), &node(&["v"], &[])).expect("it is read");
+            let content = directory(&dir.path().join(root), &node(&["v"], &[])).expect("it is read");
             assert_eq!(Vec::from_iter(content.places()), [place]);
             assert_eq!(content.lookup(&[place.to_owned()], "v"), Some(&Datum::Number(1.0)));
         }

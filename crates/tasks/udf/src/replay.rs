@@ -3,7 +3,7 @@
 
 use crate::{Agent, Data, EdgeKind, Error, Function, Input, Output, start};
 use model::Name;
-use pipeline::node::{Answer, Call, Request, ToAgent};
+use pipeline::node::{Call, NodeResponse, Request, ToAgent};
 use pipeline::nodes::udf::response::{End, Failure, Part};
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -69,8 +69,7 @@ impl ReplayAgents {
     }
 
     /// Feeds the agents that have more than `input_max` bytes of queued input, and returns their responses.
-    #[deprecated = "RENAME answers responses"]
-    pub async fn answers(&mut self, input_max: usize) -> Vec<Answer> {
+    pub async fn responses(&mut self, input_max: usize) -> Vec<NodeResponse> {
         let busy = self.0.values_mut().filter(|session| session.input_bytes > input_max);
         let fed = busy.map(|session| async {
             let part = session.feed().await;
@@ -80,7 +79,7 @@ impl ReplayAgents {
     }
 
     /// Ends the input of a node's agent, and waits until the agent has ended.
-    pub async fn end(&mut self, node: &str) -> Option<Answer> {
+    pub async fn end(&mut self, node: &str) -> Option<NodeResponse> {
         let mut session = self.0.remove(node)?;
         let part = session.end().await;
         Some(session.response(part))
@@ -88,13 +87,13 @@ impl ReplayAgents {
 }
 
 impl Session {
-    fn response(&self, part: Result<Part, Error>) -> Answer {
+    fn response(&self, part: Result<Part, Error>) -> NodeResponse {
         let part = part.unwrap_or_else(|error| Part::only(End::Failed(Failure::Final, error.to_string())));
         let Call { identity, task, node, .. } = &self.start;
         let task = task.clone();
         let node = node.clone();
         let call = (identity.index, identity.sequence);
-        Answer { task, node, call, last: false, bytes: part.encode() }
+        NodeResponse { task, node, call, last: false, bytes: part.encode() }
     }
 
     /// The agent, which is started if it does not run yet. It is killed if the caller does not put it back.

@@ -5,7 +5,12 @@
 //! the same catalog, whichever build applies an entry, so the behaviour of this crate never changes
 //! (`docs/internals/formats.md`).
 
-#![allow(clippy::disallowed_names, clippy::match_bool, clippy::needless_for_each, reason = "frozen code is not restyled")]
+#![allow(
+    clippy::disallowed_names,
+    clippy::match_bool,
+    clippy::needless_for_each,
+    reason = "frozen code is not restyled"
+)]
 
 #[cfg(test)]
 mod golden;

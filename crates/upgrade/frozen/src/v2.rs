@@ -21,7 +21,7 @@ mod upgrade;
 mod windows;
 
 use crate::v3::Topics;
-use alert_types::{AlertKey, HandlerSpec, History};
+use alert_types::{EventKey as AlertKey, HandlerSpec, History};
 use alerting::outbox::Outbox;
 use catalog::received::Deadlines;
 use catalog::retired::Heard;

@@ -42,22 +42,23 @@ use crate::v2::records::Retired;
 use alert_types::aggregate::via;
 use alert_types::history::MESSAGE_BYTES_MAX;
 use alert_types::{
-    Ack, AlertKey, Cause, Change, Delivery, DeliveryId, DropReason, Escalate, Handler, HandlerSpec, History,
-    Inhibitors, Labels, Lost, Matching, NO_SHARD, RECEIVER, RECEIVER_PREFIX, Role, Silence, SilenceSpec,
-    SilenceState, Silences, Source, ack, check_topic_name, clip, event_bytes, is_silent,
+    Ack, Cause, Change, Delivery, DeliveryId, DropReason, Escalate, EventKey as AlertKey, Handler,
+    HandlerSpec, History, InhibitorSource as Source, Inhibitors, Labels, LostDelivery as Lost, Matching,
+    NO_SHARD, RECEIVER, RECEIVER_PREFIX, Role, Silence, SilenceSpec, SilenceState, Silences, ack,
+    check_topic_name, clip, event_bytes, is_silent,
 };
 use alerting::marks::Marks;
-use alerting::outbox::{Dropped, New, Outbox, OutboxLimits};
+use alerting::outbox::{DroppedDelivery as Dropped, NewDelivery as New, Outbox, OutboxLimits};
 use alerting::received::{Deadlines, RECEIVED, event as received_event};
 use alerting::rejoin::BUILT_IN;
 use alerting::resets::{PendingResets, Reset};
 use alerting::scripts::Renames;
 use alerting::subscription::compile_routes;
-use alerting::{Error, Order, Reason, Verdict, resolved_state};
+use alerting::{Disposition as Reason, Error, Order, Verdict, resolved_state};
 use alerts::deliveries_of;
 use catalog::key::Key;
 use catalog::retired::{Heard, Merged, Sent};
-use catalog::{Catalog, Command, MemberId, Outcome, Published, Rejection, Task};
+use catalog::{Catalog, Command, MemberId, Outcome, QueueChanges as Published, Rejection, Task};
 use decide::{Decision, INHIBITOR_GRACE, TopicDecision, decide_in, refusal};
 use dispatcher::{Dispatcher, Flush, Standing, Tracked};
 use handlers::Terms;
@@ -66,7 +67,7 @@ use log::NotificationLog;
 use model::{Event, EventState, Identity, Inhibitor, Level, Name, Purpose, TagSet, Time, Value};
 use reconcile::{Hold, Occasion, Offer, offer};
 use rejoin::Journal;
-use routing::{Alert, Notification, Routes, Timing};
+use routing::{Notification, RoutedAlert as Alert, Routes, Timing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;

@@ -37,8 +37,7 @@ pub enum Object {
         request: Value,
     },
     /// Something that no request can define.
-    #[deprecated = "RENAME Left NotImported"]
-    Left {
+    NotImported {
         kind: &'static str,
         id: String,
         why: String,
@@ -69,7 +68,7 @@ pub fn each<E: From<Error>>(bolt: &Bolt, visit: Visitor<'_, E>) -> Result<(), E>
 
     for (bucket, prefix, kind, why) in NOT_IMPORTED {
         values(bolt, bucket, prefix, &mut |id, _| {
-            visit(Object::Left { kind, id: id.to_owned(), why: why.to_owned() })
+            visit(Object::NotImported { kind, id: id.to_owned(), why: why.to_owned() })
         })?;
     }
     Ok(())
@@ -90,7 +89,11 @@ fn values<E: From<Error>>(
 }
 
 fn damaged(kind: &'static str, id: &str) -> Object {
-    Object::Left { kind, id: id.to_owned(), why: "it cannot be read: it is damaged, or too long".to_owned() }
+    Object::NotImported {
+        kind,
+        id: id.to_owned(),
+        why: "it cannot be read: it is damaged, or too long".to_owned(),
+    }
 }
 
 /// Up to version 1.6 a topic is one value. Later ones have a bucket for each topic, with a value for each event.
@@ -143,7 +146,7 @@ fn handler(key: &str, value: &[u8]) -> Object {
         }
         (None, Some(_)) => {
             let why = "it was made by Kapacitor 1.2: start a later Kapacitor once, which converts it";
-            Object::Left { kind: "handler", id: key.to_owned(), why: why.to_owned() }
+            Object::NotImported { kind: "handler", id: key.to_owned(), why: why.to_owned() }
         }
         _ => damaged("handler", key),
     }

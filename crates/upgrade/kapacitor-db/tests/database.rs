@@ -26,7 +26,7 @@ fn objects(bytes: &[u8]) -> (Vec<Value>, Result<(), Error>) {
                 Object::Task { id, request } => json!(["task", id, request]),
                 Object::FluxTask { name, request } => json!(["flux task", name, request]),
                 Object::Setting { path, request, .. } => json!(["setting", path, request]),
-                Object::Left { kind, id, why } => json!([kind, id, why]),
+                Object::NotImported { kind, id, why } => json!([kind, id, why]),
             });
             Ok(())
         })

@@ -4,7 +4,7 @@
 //! records the level that the receiver is left with, and `plan` catches up.
 
 use super::Verdict;
-use crate::log::{GroupKey, Has};
+use crate::log::{GroupKey, KnownLevel};
 use crate::record::Origin;
 use crate::{Alert, Alerting, Hold};
 use alert_types::aggregate::via;
@@ -113,7 +113,7 @@ impl Alerting {
 
         // A catch-up to the topic's level may be in flight. If this event were taken for a duplicate, the receiver would keep
         // that outdated level.
-        let is_unknown = step.before != level && matches!(self.log.get(key).has, Has::Unknown(_));
+        let is_unknown = step.before != level && matches!(self.log.get(key).has, KnownLevel::Unknown(_));
         let may_be_catching_up = (logged == level || is_unknown) && !self.has_queued(key);
         let assumed = if may_be_catching_up { step.before } else { logged };
         ReceiverView { logged, assumed, matched: step.before, is_merging }
@@ -229,7 +229,7 @@ impl Alerting {
     pub(super) fn start_escalation_timer(&mut self, key: &GroupKey, escalated: Level) {
         if !self.log.get(key).is_behind() {
             self.log.edit(key, |entry| {
-                entry.has = Has::Level(escalated);
+                entry.has = KnownLevel::Level(escalated);
                 entry.since = Some(self.clock);
             });
         }
@@ -254,7 +254,7 @@ fn check_duplicate(offer: &Offer<'_>, receiver: &ReceiverView) -> Result<(), Ver
 fn check_cycle(offer: &Offer<'_>) -> Result<(), Verdict> {
     let aggregates = &offer.step.event.via;
     if !aggregates.is_empty() && aggregates.contains(&via(offer.step.topic, &offer.handler.spec.id)) {
-        return Err(Verdict::Circle);
+        return Err(Verdict::Cycle);
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! Turns the events in the queue of an `aggregate` handler into summaries. `plan` decides when.
 
-use super::{Published, Terms};
+use super::{ApplyContext, QueueChanges};
 use crate::Alerting;
-use crate::log::Has;
+use crate::log::KnownLevel;
 use crate::outbox::SUMMARY_BYTES_MAX;
 use alert_types::aggregate::summary_event;
 use alert_types::{Aggregate, Delivery, DeliveryId, Handler, Role};
@@ -22,13 +22,13 @@ struct Group<'a> {
 
 impl Alerting {
     /// A plan may be committed twice, so it names the first event of its window.
-    pub(super) fn summarize_from(&mut self, first: DeliveryId, context: Terms) -> Published {
-        let Some(first) = self.outbox.delivery(first.0) else { return Published::default() };
+    pub(super) fn summarize_from(&mut self, first: DeliveryId, context: ApplyContext) -> QueueChanges {
+        let Some(first) = self.outbox.delivery(first.0) else { return QueueChanges::default() };
         self.summarize(&(first.topic, first.handler.id.clone()), context)
     }
 
-    pub(super) fn close_window(&mut self, lane: &Lane, context: Terms) -> Published {
-        let mut published = Published::default();
+    pub(super) fn close_window(&mut self, lane: &Lane, context: ApplyContext) -> QueueChanges {
+        let mut published = QueueChanges::default();
         while self.outbox.windows.contains_key(lane) {
             published.append(self.summarize(lane, context));
         }
@@ -36,7 +36,12 @@ impl Alerting {
     }
 
     /// Closes the last window of a handler.
-    pub(super) fn end_windows(&mut self, topic: &Name, handler: &Name, context: Terms) -> Published {
+    pub(super) fn end_windows(
+        &mut self,
+        topic: &Name,
+        handler: &Name,
+        context: ApplyContext,
+    ) -> QueueChanges {
         let lane = (topic.clone(), handler.clone());
         let published = self.close_window(&lane, context);
         self.outbox.closed.remove(&lane);
@@ -44,7 +49,7 @@ impl Alerting {
     }
 
     /// Publishes the summaries of a window's oldest events.
-    fn summarize(&mut self, lane @ (topic, id): &Lane, context: Terms) -> Published {
+    fn summarize(&mut self, lane @ (topic, id): &Lane, context: ApplyContext) -> QueueChanges {
         let batch = self.batch(lane);
         let mut summaries = Vec::new();
         if let Some(handler @ Handler { role: Role::Aggregate(role), .. }) = self.handler(topic, id)
@@ -62,7 +67,7 @@ impl Alerting {
         }
 
         self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, context.now);
-        let mut published = Published::default();
+        let mut published = QueueChanges::default();
 
         // An earlier summary may have had the time and text of an event that was held, and so the same key.
         let catches_up = batch.iter().any(|delivery| delivery.event.identity == Identity::default());
@@ -114,7 +119,7 @@ impl Alerting {
     /// A group counts this level, because the handler gets no event if the alert changes back to it.
     fn level_before_hold(&self, topic: &Name, handler: &Handler, id: &str) -> Option<Level> {
         let key = self.log.key(topic, &handler.spec.id, &id.into())?;
-        let Has::Level(level) = self.log.get(&key).has else { return None };
+        let KnownLevel::Level(level) = self.log.get(&key).has else { return None };
         self.expected_level(&key, level)
     }
 

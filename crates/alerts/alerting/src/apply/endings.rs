@@ -1,12 +1,12 @@
 //! Alerts that end without a report of their source: a user resolves them, or the source is gone.
 
 use super::successors::is_same_receiver;
-use super::{Published, Terms};
+use super::{ApplyContext, QueueChanges};
 use crate::hold::INHIBITOR_GRACE;
-use crate::record::{Origin, Selected};
+use crate::record::{Origin, SelectedAlert};
 use crate::resets::Reset;
 use crate::scripts::{DELETED, task_of_topic};
-use crate::{Alert, Alerting, Error, MemberKey, Topic, received};
+use crate::{Alert, AlertKey, Alerting, Error, Topic, received};
 use alert_types::Delivery;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// An alert whose source is gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orphan {
-    pub key: MemberKey,
+    pub key: AlertKey,
     /// It stays if it was reported again since.
     pub revision: u64,
     /// Such as "its task was deleted".
@@ -41,11 +41,11 @@ impl Alerting {
     /// Ends the alerts that still have the level that the user saw. The next bad point fires them again.
     pub fn resolve(
         &mut self,
-        selected: &[Selected],
+        selected: &[SelectedAlert],
         author: &str,
         comment: &str,
-        context: Terms,
-    ) -> Result<Published, Error> {
+        context: ApplyContext,
+    ) -> Result<QueueChanges, Error> {
         alert_types::ack::check(author, comment)?;
         let mut found: BTreeMap<(&Name, Name), (Alert, Vec<Name>)> = BTreeMap::new();
         for seen in selected {
@@ -56,7 +56,7 @@ impl Alerting {
             }
         }
 
-        let mut published = Published::default();
+        let mut published = QueueChanges::default();
         for (alert, mut topics) in found.into_values() {
             topics.extend(self.sibling_topics(&alert, &topics));
             let state = resolved_state(&alert.state, author, comment, context.now);
@@ -93,9 +93,9 @@ impl Alerting {
         topics
     }
 
-    pub fn end_orphans(&mut self, orphans: &[Orphan], context: Terms) -> Published {
-        let mut published = Published::default();
-        for Orphan { key: MemberKey { topic, id, task }, revision, reason } in orphans {
+    pub fn end_orphans(&mut self, orphans: &[Orphan], context: ApplyContext) -> QueueChanges {
+        let mut published = QueueChanges::default();
+        for Orphan { key: AlertKey { topic, id, task }, revision, reason } in orphans {
             let found = self
                 .topics
                 .alert(topic, id, task)
@@ -140,7 +140,7 @@ impl Alerting {
     }
 
     /// Publishes a recovery, and resets the alert's node.
-    fn end(&mut self, alert: &Alert, event: Event, origin: Origin, context: Terms) -> Published {
+    fn end(&mut self, alert: &Alert, event: Event, origin: Origin, context: ApplyContext) -> QueueChanges {
         let id = Name::from(alert.state.id.as_str());
         let task = &alert.source.task;
         let (open, closed): (Vec<Name>, Vec<Name>) = event

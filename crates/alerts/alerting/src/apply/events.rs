@@ -1,15 +1,15 @@
 //! Applies events to their topics, and to those that handlers pass them on to.
 
 use super::admission::{Step, refusal};
-use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
+use super::{ApplyContext, Decision, Disposition, QueueChanges, TopicDecision, Verdict};
 use crate::hold::INHIBITOR_GRACE;
 use crate::log::digest;
-use crate::outbox::New;
+use crate::outbox::NewDelivery;
 use crate::received::RECEIVED;
 use crate::record::{self, Origin};
 use crate::rejoin::MemberMode;
 use crate::{Alert, Alerting, HoldScope, Order};
-use alert_types::{DeliveryId, Handler, HandlerSpec, NO_SHARD, Role, Source};
+use alert_types::{DeliveryId, Handler, HandlerSpec, InhibitorSource, NO_SHARD, Role};
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,13 +24,12 @@ struct Publication<'a> {
     alert: Alert,
     /// Each topic gets the event once, whatever paths lead there, so it cannot circulate.
     reached: Vec<Name>,
-    deliveries: Vec<Admitted>,
+    deliveries: Vec<AdmittedDelivery>,
 }
 
 /// A delivery that enters its queue.
-#[deprecated = "RENAME Admitted AdmittedDelivery"]
-struct Admitted {
-    new: New,
+struct AdmittedDelivery {
+    new: NewDelivery,
     /// See [`Alert::occurrence`].
     occurrence: u64,
     /// What replaces the event's tags.
@@ -39,7 +38,7 @@ struct Admitted {
 
 impl Alerting {
     /// Accepts each event once.
-    pub fn publish(&mut self, order: Order, events: &[Arc<Event>], context: Terms) -> Published {
+    pub fn publish(&mut self, order: Order, events: &[Arc<Event>], context: ApplyContext) -> QueueChanges {
         self.clock = context.now;
         let mut decisions = Vec::with_capacity(events.len());
         let first = self.outbox.next_delivery;
@@ -51,7 +50,7 @@ impl Alerting {
             let (reason, topics) = if self.marks.take(order, event) {
                 self.accept(event, Alert::new(event, self.revision, context.now))
             } else {
-                (Reason::AlreadyTaken, Vec::new())
+                (Disposition::Replay, Vec::new())
             };
             decisions.push(Decision { identity: event.identity, reason, topics });
         }
@@ -59,7 +58,7 @@ impl Alerting {
         for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
             self.marks.prune_ahead(shard);
         }
-        Published { decisions, ..self.bound_queues(first, context) }
+        QueueChanges { decisions, ..self.bound_queues(first, context) }
     }
 
     /// Whether an event only refreshes the values of its alert: no level changes, and no handler gets it.
@@ -81,7 +80,8 @@ impl Alerting {
 
     /// Counts the refreshes that published events have superseded, in the topics that counted those events.
     pub fn count_superseded(&mut self, decisions: &[Decision], superseded: &[u32]) {
-        let taken = decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Reason::Taken);
+        let taken =
+            decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Disposition::Accepted);
         for (decision, count) in taken {
             for in_topic in &decision.topics {
                 self.collect(&in_topic.topic, (*count).into());
@@ -98,9 +98,9 @@ impl Alerting {
     pub(super) fn publish_own(
         &mut self,
         event: Event,
-        context: Terms,
+        context: ApplyContext,
         adjust: impl FnOnce(&mut Alert),
-    ) -> Published {
+    ) -> QueueChanges {
         self.clock = context.now;
         let identity = self.marks.next_identity(self.revision);
         let first = self.outbox.next_delivery;
@@ -110,34 +110,34 @@ impl Alerting {
         let mut alert = Alert::new(&event, self.revision, context.now);
         adjust(&mut alert);
         let (reason, topics) = self.accept(&event, alert);
-        Published {
+        QueueChanges {
             decisions: vec![Decision { identity, reason, topics }],
             ..self.bound_queues(first, context)
         }
     }
 
-    fn accept(&mut self, event: &Arc<Event>, alert: Alert) -> (Reason, Vec<TopicDecision>) {
+    fn accept(&mut self, event: &Arc<Event>, alert: Alert) -> (Disposition, Vec<TopicDecision>) {
         // This comes first: as in Kapacitor, an alert that inhibits its own category is silent until it recovers.
         if let Some(inhibitors) = &event.inhibits {
             let until = self.clock.saturating_add(INHIBITOR_GRACE);
-            self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), until);
+            self.holds.set_inhibitors(InhibitorSource::of(event), inhibitors.clone(), until);
         }
 
         self.overtake_backfill(event);
         let reason = match event.purpose {
             Purpose::Alert if self.holds.inhibitors.holding(&event.category, &event.tags).is_some() => {
-                Reason::Inhibited
+                Disposition::Inhibited
             }
-            Purpose::Alert if event.topics.is_empty() => Reason::NoTopic,
-            Purpose::Alert => Reason::Taken,
-            Purpose::Recover => Reason::NoAlert,
-            Purpose::Inhibit => return (Reason::NoAlert, Vec::new()),
+            Purpose::Alert if event.topics.is_empty() => Disposition::NoTopic,
+            Purpose::Alert => Disposition::Accepted,
+            Purpose::Recover => Disposition::NoAlert,
+            Purpose::Inhibit => return (Disposition::NoAlert, Vec::new()),
             Purpose::Restore => {
                 self.inherit(event);
                 self.align_topics(event);
                 self.identify_import(event);
                 self.confirm_in_isolation(event);
-                return (Reason::NoAlert, Vec::new());
+                return (Disposition::NoAlert, Vec::new());
             }
         };
 
@@ -153,7 +153,7 @@ impl Alerting {
     }
 
     /// Consecutive deliveries with the same tags share one event.
-    fn enqueue(&mut self, event: &Arc<Event>, deliveries: Vec<Admitted>) {
+    fn enqueue(&mut self, event: &Arc<Event>, deliveries: Vec<AdmittedDelivery>) {
         for alike in deliveries.chunk_by(|first, next| first.tags == next.tags) {
             let retagged = alike[0].tags.clone().map(|tags| Arc::new(Event { tags, ..Event::clone(event) }));
             let new = alike.iter().map(|admitted| admitted.new.clone()).collect();
@@ -167,7 +167,7 @@ impl Alerting {
     }
 
     /// Applies an event to its own topics, and then to those that their handlers add.
-    fn spread(&mut self, publication: &mut Publication<'_>, reason: Reason) -> Vec<TopicDecision> {
+    fn spread(&mut self, publication: &mut Publication<'_>, reason: Disposition) -> Vec<TopicDecision> {
         let event = publication.event;
         publication.forward(&event.topics);
 
@@ -197,7 +197,7 @@ impl Alerting {
             if self.rejoins.get(&topic, &id).is_some() {
                 self.rejoins.mark(&topic, &id).ignored = None;
             }
-            if reason == Reason::Taken {
+            if reason == Disposition::Accepted {
                 self.collect(&topic, 1);
             }
 
@@ -357,10 +357,13 @@ impl Alerting {
             }
             Role::Deliver | Role::Aggregate(_) => match self.admit(handler, step, alert) {
                 Ok(previous_level) => {
-                    let new =
-                        New { topic: step.topic.clone(), handler: handler.spec.clone(), previous_level };
+                    let new = NewDelivery {
+                        topic: step.topic.clone(),
+                        handler: handler.spec.clone(),
+                        previous_level,
+                    };
                     let tags = alert.pinned_tags(&handler.spec).cloned();
-                    publication.deliveries.push(Admitted { new, occurrence: alert.occurrence, tags });
+                    publication.deliveries.push(AdmittedDelivery { new, occurrence: alert.occurrence, tags });
                     Verdict::Notify
                 }
                 Err(verdict) => verdict,

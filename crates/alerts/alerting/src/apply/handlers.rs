@@ -1,6 +1,6 @@
 //! The handlers that users define on a topic.
 
-use super::{Published, Terms};
+use super::{ApplyContext, QueueChanges};
 use crate::log::Receiver;
 use crate::record::Origin;
 use crate::{Alert, Alerting, Error, HoldScope};
@@ -32,8 +32,8 @@ impl Alerting {
         topic: &Name,
         id: &Name,
         spec: &HandlerSpec,
-        context: Terms,
-    ) -> Result<Published, Error> {
+        context: ApplyContext,
+    ) -> Result<QueueChanges, Error> {
         let handler = checked(topic, spec)?;
         let before = self.handler(topic, id).filter(|handler| handler.defined);
         let regroups = before.and_then(grouping).zip(grouping(&handler)).is_some_and(|(old, new)| old != new);
@@ -45,7 +45,7 @@ impl Alerting {
 
         self.clock = context.now;
         let published = if has_same_kind && spec.id == *id {
-            Published::default()
+            QueueChanges::default()
         } else {
             self.end_windows(topic, id, context)
         };
@@ -72,9 +72,9 @@ impl Alerting {
     }
 
     /// Its queued events are still delivered. A missing handler is no error.
-    pub fn delete_handler(&mut self, topic: &Name, id: &Name, context: Terms) -> Published {
+    pub fn delete_handler(&mut self, topic: &Name, id: &Name, context: ApplyContext) -> QueueChanges {
         if !self.handler(topic, id).is_some_and(|handler| handler.defined) {
-            return Published::default();
+            return QueueChanges::default();
         }
         let published = self.end_windows(topic, id, context);
         self.swap_handler(topic, id, None);

@@ -1,12 +1,12 @@
 //! Keeps the history of level changes. No decision depends on it.
 
-use super::{Reason, TopicDecision, Verdict};
+use super::{Disposition, TopicDecision, Verdict};
 use crate::log::GroupKey;
-use crate::outbox::Dropped;
+use crate::outbox::DroppedDelivery;
 use crate::results::Content;
 use crate::{Alerting, Hold};
 use alert_types::history::MESSAGE_BYTES_MAX;
-use alert_types::{Cause, Change, DropReason, Lost, clip};
+use alert_types::{Cause, Change, DropReason, LostDelivery, clip};
 use model::{Event, Level, Name, Time};
 
 /// The handlers whose receivers get the event, or got it from an isolated member.
@@ -19,7 +19,7 @@ fn notified(decision: &TopicDecision) -> impl Iterator<Item = Name> {
 }
 
 impl Alerting {
-    pub(super) fn note_change(&mut self, event: &Event, reason: Reason, topics: &[TopicDecision]) {
+    pub(super) fn note_change(&mut self, event: &Event, reason: Disposition, topics: &[TopicDecision]) {
         let state = &event.state;
         // Another task's alert with this ID may have given the topic the level already.
         let own_change = |topic: &Name| {
@@ -61,7 +61,7 @@ impl Alerting {
             duration: state.duration,
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),
             silence: silence.unwrap_or_default(),
-            inhibited: reason == Reason::Inhibited,
+            inhibited: reason == Disposition::Inhibited,
         });
 
         let handlers = topics.iter().flat_map(|topic| notified(topic).map(|id| (topic.topic.clone(), id)));
@@ -78,9 +78,9 @@ impl Alerting {
         }
     }
 
-    pub(super) fn note_lost(&mut self, dropped: &Dropped) {
-        let Dropped { topic, handler, reason, event, error, .. } = dropped.clone();
-        let lost = Lost { topic, handler, count: 1, reason, error };
+    pub(super) fn note_lost(&mut self, dropped: &DroppedDelivery) {
+        let DroppedDelivery { topic, handler, reason, event, error, .. } = dropped.clone();
+        let lost = LostDelivery { topic, handler, count: 1, reason, error };
         self.history.lose(&event.state.id, &dropped.topic, event.state.time, lost);
     }
 
@@ -94,7 +94,7 @@ impl Alerting {
         let Some(receiver) = self.log.receivers().get(&key.receiver) else { return };
         let topic = receiver.topic.clone();
         let handler = receiver.handler.clone();
-        let lost = Lost { topic, handler, count: 1, reason, error: error.to_owned() };
+        let lost = LostDelivery { topic, handler, count: 1, reason, error: error.to_owned() };
         for (_, listed) in content.listing.iter().flat_map(|listing| &listing.alerts) {
             self.history.lose(&listed.key.id, &listed.key.topic, Time::MAX, lost.clone());
         }

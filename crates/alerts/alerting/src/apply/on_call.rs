@@ -1,8 +1,8 @@
 //! Silences and acknowledgements.
 
-use crate::record::Selected;
+use crate::record::SelectedAlert;
 use crate::{Alerting, Error, Hold};
-use alert_types::{Ack, AlertKey, Silence, SilenceSpec, SilenceState};
+use alert_types::{Ack, EventKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ impl Alerting {
     pub fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Error> {
         let mut silence = Silence::new(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert_types::Error::Silence(
+            return Err(alert_types::DefinitionError::Silence(
                 "the silence has already expired: set a later end time".into(),
             )
             .into());
@@ -29,7 +29,7 @@ impl Alerting {
         }
 
         silences.prune(now, &silence);
-        silences.has_room(&silence)?;
+        silences.check_capacity(&silence)?;
         silences.put(silence);
         self.holds.changed.insert(Hold::Silenced(spec.id.clone()));
         self.clock = now;
@@ -51,7 +51,7 @@ impl Alerting {
     /// Acknowledges the alerts that still have the level that the user saw.
     pub fn acknowledge(
         &mut self,
-        alerts: &[Selected],
+        alerts: &[SelectedAlert],
         author: &str,
         comment: &str,
         now: Time,
@@ -61,7 +61,7 @@ impl Alerting {
             return Err(Error::TooManyAcks(ACKS_MAX));
         }
 
-        for selected @ Selected { topic, id, level, .. } in alerts {
+        for selected @ SelectedAlert { topic, id, level, .. } in alerts {
             let author = author.to_owned();
             let comment = comment.to_owned();
             let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
@@ -81,7 +81,7 @@ impl Alerting {
         Ok(())
     }
 
-    pub fn unacknowledge(&mut self, alerts: &[AlertKey]) {
+    pub fn unacknowledge(&mut self, alerts: &[EventKey]) {
         for (topic, id) in alerts {
             self.edit_alerts(topic, id, |alerts| {
                 for alert in alerts {

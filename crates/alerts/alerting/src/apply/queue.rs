@@ -1,8 +1,8 @@
 //! Bounds the queues, and records what a receiver misses when an event does not reach it, so that `plan` can catch up.
 
-use super::{Published, Terms};
-use crate::log::{Failure, GroupKey, Has};
-use crate::outbox::Dropped;
+use super::{ApplyContext, QueueChanges};
+use crate::log::{Failure, GroupKey, KnownLevel};
+use crate::outbox::DroppedDelivery;
 use crate::{Alert, Alerting};
 use alert_types::{Delivery, DeliveryId, DropReason};
 use model::{Event, Level};
@@ -13,7 +13,7 @@ impl Alerting {
     pub(super) fn fall_behind(&mut self, key: &GroupKey, level: Level) {
         if !self.log.get(key).is_behind() {
             let has = self.queued(key).next().map_or(level, |first| first.previous_level);
-            self.log.edit(key, |entry| entry.has = Has::Level(has));
+            self.log.edit(key, |entry| entry.has = KnownLevel::Level(has));
         }
     }
 
@@ -21,7 +21,7 @@ impl Alerting {
     pub(super) fn settle(&mut self, key: &GroupKey) {
         if self.log.get(key).is_behind() {
             self.log.edit(key, |entry| {
-                entry.has = Has::Current;
+                entry.has = KnownLevel::Current;
                 entry.ended = None;
                 entry.since = None;
             });
@@ -29,12 +29,12 @@ impl Alerting {
     }
 
     /// Drops what exceeds the limits of the queues that got deliveries from number `first` on.
-    pub(super) fn bound_queues(&mut self, first: u64, context: Terms) -> Published {
+    pub(super) fn bound_queues(&mut self, first: u64, context: ApplyContext) -> QueueChanges {
         let added = self.outbox.deliveries.range(first..);
         let lanes: BTreeSet<_> =
             added.map(|(_, stored)| (stored.topic.clone(), stored.handler.id.clone())).collect();
 
-        let mut published = Published::default();
+        let mut published = QueueChanges::default();
         for lane in &lanes {
             while let Some((id, reason)) = self.outbox.excess(lane, &context.limits, context.now) {
                 published.dropped.extend(self.drop_delivery(id, reason, None));
@@ -53,9 +53,9 @@ impl Alerting {
         id: DeliveryId,
         reason: DropReason,
         error: Option<&str>,
-    ) -> Option<Dropped> {
+    ) -> Option<DroppedDelivery> {
         let delivery = self.outbox.delivery(id.0)?;
-        let mut dropped = self.outbox.give_up(id, reason)?;
+        let mut dropped = self.outbox.drop_delivery(id, reason)?;
         if let Some(error) = error {
             error.clone_into(&mut dropped.error);
         }
@@ -93,18 +93,18 @@ impl Alerting {
         self.log.edit(key, |entry| entry.failure = Some(Box::new(failure)));
     }
 
-    fn level_after_drop(&self, key: &GroupKey, delivery: &Delivery, reason: DropReason) -> Has {
+    fn level_after_drop(&self, key: &GroupKey, delivery: &Delivery, reason: DropReason) -> KnownLevel {
         // An earlier attempt may have arrived.
         if reason == DropReason::Refused && delivery.attempts > 0 {
-            return Has::Unknown(0);
+            return KnownLevel::Unknown(0);
         }
 
         // A handler that was added while the alert fired begins with a repeated event, and never had its previous level.
         let is_repeated = delivery.previous_level == delivery.event.state.level;
         if is_repeated && self.log.get(key).sent.is_none() {
-            return Has::Level(Level::Ok);
+            return KnownLevel::Level(Level::Ok);
         }
-        Has::Level(delivery.previous_level)
+        KnownLevel::Level(delivery.previous_level)
     }
 
     /// Empties the queues of a restored backup. Their events may be days old, so receivers get the current state instead.
@@ -114,14 +114,14 @@ impl Alerting {
             self.outbox.remove(delivery.id);
             if let Some(key) = self.key_of(&delivery) {
                 // The server may have delivered it after the backup.
-                self.note_missed(&key, &delivery.event, Has::Unknown(0));
+                self.note_missed(&key, &delivery.event, KnownLevel::Unknown(0));
                 self.tidy(&key);
             }
         }
     }
 
     /// Notes what a receiver has instead of an event, and keeps what is needed to send the current state.
-    pub(super) fn note_missed(&mut self, key: &GroupKey, event: &Event, has: Has) {
+    pub(super) fn note_missed(&mut self, key: &GroupKey, event: &Event, has: KnownLevel) {
         let Some(topic) = self.log.receivers().get(&key.receiver).map(|receiver| receiver.topic.clone())
         else {
             return;
@@ -134,8 +134,8 @@ impl Alerting {
             Some(listing) => listing.doubt(),
             None => {
                 entry.has = match (entry.has, has) {
-                    (Has::Unknown(old), Has::Unknown(new)) => Has::Unknown(old.max(new)),
-                    (Has::Current, _) | (_, Has::Unknown(_)) => has,
+                    (KnownLevel::Unknown(old), KnownLevel::Unknown(new)) => KnownLevel::Unknown(old.max(new)),
+                    (KnownLevel::Current, _) | (_, KnownLevel::Unknown(_)) => has,
                     (earlier, _) => earlier,
                 };
                 entry.ended = ended.map(Box::new).or(entry.ended.take());

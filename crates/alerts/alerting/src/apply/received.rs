@@ -1,6 +1,6 @@
 //! Accepts, renews and expires received alerts.
 
-use super::{Published, Terms};
+use super::{ApplyContext, QueueChanges};
 use crate::received::{self, RECEIVED, RECEIVED_MAX};
 use crate::record::Origin;
 use crate::{Alert, Alerting, Error};
@@ -28,7 +28,11 @@ impl Alerting {
     }
 
     /// Takes alerts, each with the time at which it expires. Those whose level the topic has are only renewed.
-    pub fn receive(&mut self, alerts: &[(Arc<Event>, Time)], context: Terms) -> Result<Published, Error> {
+    pub fn receive(
+        &mut self,
+        alerts: &[(Arc<Event>, Time)],
+        context: ApplyContext,
+    ) -> Result<QueueChanges, Error> {
         let is_new = |state: &EventState| {
             state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
         };
@@ -44,7 +48,7 @@ impl Alerting {
             current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
         let topic = Name::from(RECEIVED);
 
-        let mut published = Published::default();
+        let mut published = QueueChanges::default();
         for (id, (event, until)) in current {
             let level = event.state.level;
             if level != self.topics.level(RECEIVED, id) {
@@ -75,8 +79,8 @@ impl Alerting {
     }
 
     /// Ends the alerts that were not renewed in time.
-    pub fn expire_received(&mut self, context: Terms) -> Published {
-        let mut published = Published::default();
+    pub fn expire_received(&mut self, context: ApplyContext) -> QueueChanges {
+        let mut published = QueueChanges::default();
         for (deadline, id) in self.deadlines.due(context.now).take(EXPIRED_MAX).cloned().collect::<Vec<_>>() {
             self.deadlines.set(&id, None);
             let Some(alert) = self.topics.latest(RECEIVED, &id).filter(|alert| alert.is_firing()) else {

@@ -1,14 +1,14 @@
 //! Isolation and rejoining. The cluster merges the alerts and the log of a member that was isolated, and then takes its
 //! points. Until those are processed, the merged alerts are unconfirmed.
 
-use super::{Published, Terms};
-use crate::log::{GroupKey, Has, LogEntry, Sent, digest};
+use super::{ApplyContext, QueueChanges};
+use crate::log::{GroupKey, KnownLevel, LastDelivery, LogEntry, digest};
 use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
 use crate::{Alert, Alerting, Hold, HoldScope};
-use alert_types::{AlertKey, Delivery, Handler, Role};
+use alert_types::{Delivery, EventKey, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ const COUNTS: &str = "stats";
 
 impl Alerting {
     /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
-    pub fn isolate(&mut self, member: &Name, context: Terms) -> Published {
+    pub fn isolate(&mut self, member: &Name, context: ApplyContext) -> QueueChanges {
         self.rejoins.fork = Some(self.revision - 1);
         self.rejoins.members.clear();
 
@@ -28,7 +28,9 @@ impl Alerting {
         let awaited =
             self.rejoins.unconfirmed.iter().filter(|((topic, id), _)| self.awaits_backfill(topic, id));
         let awaited: Vec<_> = awaited.map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
-        awaited.iter().for_each(|(key, _)| _ = self.rejoins.unconfirmed.remove(key));
+        for (key, _) in &awaited {
+            self.rejoins.unconfirmed.remove(key);
+        }
 
         let mut published = self.confirm_all(context);
         for ((topic, id), unconfirmed) in awaited {
@@ -122,7 +124,7 @@ impl Alerting {
         // A member that has missed the end of the trial has sent nothing.
         let has_sent = !self.trial.has_withheld(fork);
         let sent = |entry: &LogEntry| {
-            entry.sent.filter(|_| has_sent).map(|sent| Sent { member, isolated: true, ..sent })
+            entry.sent.filter(|_| has_sent).map(|sent| LastDelivery { member, isolated: true, ..sent })
         };
 
         for report in reports {
@@ -185,7 +187,7 @@ impl Alerting {
             escalations.filter_map(|handler| self.log.key(topic, &handler.spec.id, &id)).collect::<Vec<_>>()
         {
             self.log.edit(&key, |entry| {
-                entry.has = Has::Unknown(0);
+                entry.has = KnownLevel::Unknown(0);
                 entry.ended = Some(Box::new(alert.retracted()));
             });
         }
@@ -211,23 +213,30 @@ impl Alerting {
     }
 
     /// The cluster's last delivery, if it may have arrived after that of the member. Their clocks cannot decide that.
-    fn concurrent(&self, key: &GroupKey, theirs: &Sent, fork: u64) -> Option<Sent> {
+    fn concurrent(&self, key: &GroupKey, theirs: &LastDelivery, fork: u64) -> Option<LastDelivery> {
         let Some(ours) = self.log.get(key).sent else {
             let may_be_pruned = self.log.receivers().get(&key.receiver)?.pruned > fork;
-            return may_be_pruned.then_some(Sent { level: Level::Ok, ..*theirs });
+            return may_be_pruned.then_some(LastDelivery { level: Level::Ok, ..*theirs });
         };
         let is_earlier = ours.index <= fork || ours.member == theirs.member && ours.at <= theirs.at;
         (!is_earlier).then_some(ours)
     }
 
-    fn merged(&self, theirs: Sent, concurrent: Option<Sent>) -> Sent {
+    fn merged(&self, theirs: LastDelivery, concurrent: Option<LastDelivery>) -> LastDelivery {
         let ours = concurrent.unwrap_or(theirs);
         let history =
             if ours.history == theirs.history { ours.history } else { digest(ours.history, theirs.history) };
-        Sent { time: theirs.time.max(ours.time), history, index: self.revision, ..theirs }
+        LastDelivery { time: theirs.time.max(ours.time), history, index: self.revision, ..theirs }
     }
 
-    fn merge_handler(&mut self, key: &GroupKey, alert: &Alert, reported: &LogEntry, theirs: Sent, fork: u64) {
+    fn merge_handler(
+        &mut self,
+        key: &GroupKey,
+        alert: &Alert,
+        reported: &LogEntry,
+        theirs: LastDelivery,
+        fork: u64,
+    ) {
         let Some(subscription) = self.subscription(key.receiver) else { return };
         let concurrent = self.concurrent(key, &theirs, fork);
 
@@ -238,7 +247,7 @@ impl Alerting {
             || theirs.time > alert.state.time
             || reported.doubts > 0
             || is_grouping(subscription.handler)
-            || matches!(self.log.get(key).has, Has::Unknown(_));
+            || matches!(self.log.get(key).has, KnownLevel::Unknown(_));
 
         let queued: Vec<Delivery> = self.queued(key).collect();
         let superseded = queued
@@ -247,9 +256,9 @@ impl Alerting {
             .map_or(0, |last| last + 1);
 
         let has = if is_uncertain && superseded == queued.len() {
-            Has::Unknown(self.revision)
+            KnownLevel::Unknown(self.revision)
         } else {
-            Has::Level(theirs.level)
+            KnownLevel::Level(theirs.level)
         };
 
         for delivery in &queued[..superseded] {
@@ -266,7 +275,7 @@ impl Alerting {
         });
     }
 
-    fn merge_group(&mut self, key: &GroupKey, reported: &LogEntry, theirs: Sent, fork: u64) {
+    fn merge_group(&mut self, key: &GroupKey, reported: &LogEntry, theirs: LastDelivery, fork: u64) {
         let Some(mut listing) =
             reported.listing.clone().filter(|_| self.subscription(key.receiver).is_some())
         else {
@@ -298,15 +307,15 @@ impl Alerting {
     }
 
     /// The points of a member are processed, or the cluster no longer waits for them.
-    pub fn end_rejoin(&mut self, member: u64, context: Terms) -> Published {
+    pub fn end_rejoin(&mut self, member: u64, context: ApplyContext) -> QueueChanges {
         self.rejoins.has_changed = true;
         let was_last = self.rejoins.members.remove(&member).is_some() && !self.rejoins.is_active();
-        if was_last { self.confirm_all(context) } else { Published::default() }
+        if was_last { self.confirm_all(context) } else { QueueChanges::default() }
     }
 
     /// Summaries and escalations are corrected here, so that their own receivers are compared with the right state.
-    fn confirm_all(&mut self, context: Terms) -> Published {
-        let mut published = Published::default();
+    fn confirm_all(&mut self, context: ApplyContext) -> QueueChanges {
+        let mut published = QueueChanges::default();
         let mut windows = BTreeSet::new();
         let alerts: Vec<_> =
             self.rejoins.unconfirmed.iter().map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
@@ -335,7 +344,7 @@ impl Alerting {
                     && self.topics.level(&escalate.topic, id) != level
                 {
                     self.log.edit(&key, |entry| {
-                        entry.has = Has::Unknown(0);
+                        entry.has = KnownLevel::Unknown(0);
                         entry.since = entry.since.into_iter().chain(began.map(|(_, since)| since)).min();
                     });
                     if level == Level::Ok {
@@ -378,7 +387,7 @@ impl Alerting {
     }
 
     /// The alerts for which a receiver has another level from an isolated member than the cluster has.
-    pub fn differing(&self, member: u64) -> impl Iterator<Item = &AlertKey> {
+    pub fn differing(&self, member: u64) -> impl Iterator<Item = &EventKey> {
         self.rejoins.unconfirmed.keys().filter(move |(topic, id)| {
             let level = self.topics.level(topic, id);
             let differs = |key: &GroupKey| {

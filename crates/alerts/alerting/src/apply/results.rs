@@ -1,12 +1,12 @@
 //! Enters the results of deliveries and plans in the log.
 
-use super::{Published, Terms};
-use crate::log::{GroupKey, Has, Listing, Sent, digest};
-use crate::outbox::New;
+use super::{ApplyContext, QueueChanges};
+use crate::log::{GroupKey, KnownLevel, LastDelivery, Listing, digest};
+use crate::outbox::NewDelivery;
 use crate::record::Origin;
 use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
-use crate::subscription::Mode;
+use crate::subscription::DeliveryMode;
 use crate::{Alert, Alerting};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use model::{Event, Level, Name, Time};
@@ -44,7 +44,8 @@ impl Alerting {
         let time = delivery.event.state.time;
         let entry = self.log.get(key);
         let history = entry.history_after(level, time);
-        let mut sent = Sent { level, time, at, index: self.revision, member, isolated: false, history };
+        let mut sent =
+            LastDelivery { level, time, at, index: self.revision, member, isolated: false, history };
 
         // If an isolated member's events go back in time, a key may have been used twice. The merge must know that.
         let mut went_back = false;
@@ -80,7 +81,7 @@ impl Alerting {
             if self.topics.level(&topic, &id) != level || self.log.get(&key).is_behind() {
                 let pending = self.queued(&key).next_back().map(|last| last.event);
                 let ended = || Arc::new(Alert::new(event, index, self.clock).retracted().event(&topic));
-                self.note_missed(&key, &pending.unwrap_or_else(ended), Has::Unknown(index));
+                self.note_missed(&key, &pending.unwrap_or_else(ended), KnownLevel::Unknown(index));
             }
 
             self.log.edit(&key, |entry| {
@@ -89,7 +90,7 @@ impl Alerting {
                     .sent
                     .map_or((event.state.time, 0, false), |sent| (sent.time, sent.at, sent.isolated));
                 let (time, at, isolated) = last;
-                entry.sent = Some(Sent { level, time, at, index, member: 0, isolated, history });
+                entry.sent = Some(LastDelivery { level, time, at, index, member: 0, isolated, history });
             });
             self.tidy(&key);
         }
@@ -105,9 +106,9 @@ impl Alerting {
     }
 
     /// Takes the results of a member's plans.
-    pub fn record(&mut self, member: u64, results: &[PlanResult], context: Terms) -> Published {
+    pub fn record(&mut self, member: u64, results: &[PlanResult], context: ApplyContext) -> QueueChanges {
         self.clock = context.now;
-        let mut published = Published::default();
+        let mut published = QueueChanges::default();
         for PlanResult { key, at, outcome } in results {
             if !self.log.receivers().contains_key(&key.receiver) {
                 continue;
@@ -151,8 +152,15 @@ impl Alerting {
         }
 
         let time = last.map_or(content.time, |last| last.time.max(content.time));
-        let mut sent =
-            Sent { level, time, at, index: self.revision, member, isolated: false, history: content.history };
+        let mut sent = LastDelivery {
+            level,
+            time,
+            at,
+            index: self.revision,
+            member,
+            isolated: false,
+            history: content.history,
+        };
         let conflicts = content.listing.is_some() || last.is_some_and(|last| last.level != level);
         if conflicts && self.is_stale(key, content) {
             sent.history = digest(self.log.get(key).history(), content.history);
@@ -180,7 +188,7 @@ impl Alerting {
                 listing.include(entry.listed().to_vec());
                 entry.listing = Some(listing);
             }
-            None => entry.has = Has::Unknown(self.revision),
+            None => entry.has = KnownLevel::Unknown(self.revision),
         });
     }
 
@@ -189,7 +197,7 @@ impl Alerting {
             return self.update_listing(key, listing);
         }
         let is_doubted_since =
-            matches!(self.log.get(key).has, Has::Unknown(index) if index > content.revision);
+            matches!(self.log.get(key).has, KnownLevel::Unknown(index) if index > content.revision);
         if self.level_of(key) == content.level && !is_doubted_since && !self.is_stale(key, content) {
             self.settle(key);
         }
@@ -210,21 +218,21 @@ impl Alerting {
     }
 
     /// Gives the current state of an alert to the topic of an `escalate` handler, or to the window of an `aggregate`.
-    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, context: Terms) -> Published {
-        let Some(subscription) = self.subscription(key.receiver) else { return Published::default() };
+    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, context: ApplyContext) -> QueueChanges {
+        let Some(subscription) = self.subscription(key.receiver) else { return QueueChanges::default() };
         let Some(alert) = self.handler_alert(subscription.topic, key, context.now) else {
-            return Published::default();
+            return QueueChanges::default();
         };
 
         // Since the plan, the receiver may have caught up, or the alert may have changed.
         let Some(previous_level) = self.log.get(key).level_instead_of(level) else {
-            return Published::default();
+            return QueueChanges::default();
         };
         if alert.level() != level {
-            return Published::default();
+            return QueueChanges::default();
         }
 
-        if let Mode::Escalation(escalate) = subscription.mode {
+        if let DeliveryMode::Escalation(escalate) = subscription.mode {
             let event = alert.event(&escalate.topic);
             return self.escalate(key, alert.clone(), event, context);
         }
@@ -232,21 +240,27 @@ impl Alerting {
         let event = Arc::new(alert.event(subscription.topic));
         let topic = subscription.topic.clone();
         let handler = subscription.handler.spec.clone();
-        self.outbox.push(event, vec![New { topic, handler, previous_level }], context.now);
+        self.outbox.push(event, vec![NewDelivery { topic, handler, previous_level }], context.now);
 
         self.settle(key);
         self.note_caught_up(key, level);
-        Published::default()
+        QueueChanges::default()
     }
 
     /// Publishes the copy of an alert in the topic that it escalates to.
-    fn escalate(&mut self, key: &GroupKey, alert: Alert, event: Event, context: Terms) -> Published {
+    fn escalate(
+        &mut self,
+        key: &GroupKey,
+        alert: Alert,
+        event: Event,
+        context: ApplyContext,
+    ) -> QueueChanges {
         // The acknowledgement may have been committed after the plan was made.
         if alert.ack.is_some() {
-            return Published::default();
+            return QueueChanges::default();
         }
 
-        let sent = Sent {
+        let sent = LastDelivery {
             level: alert.level(),
             time: alert.state.time,
             at: context.now,
@@ -284,7 +298,7 @@ impl Alerting {
         if self.has_queued(key) || self.rejoins.get(&topic, &key.group).is_some() {
             return;
         }
-        if self.log.get(key).has == Has::Level(self.topics.level(&topic, &key.group)) {
+        if self.log.get(key).has == KnownLevel::Level(self.topics.level(&topic, &key.group)) {
             self.settle(key);
         }
 
@@ -303,9 +317,9 @@ impl Alerting {
 }
 
 /// What a receiver has after a notification that was made at the index `made`.
-fn after_delivery(has: Has, level: Level, made: u64) -> Has {
+fn after_delivery(has: KnownLevel, level: Level, made: u64) -> KnownLevel {
     match has {
-        Has::Unknown(doubted) if doubted > made => has,
-        _ => Has::Level(level),
+        KnownLevel::Unknown(doubted) if doubted > made => has,
+        _ => KnownLevel::Level(level),
     }
 }

@@ -1,7 +1,7 @@
 //! Matches the handlers and anonymous topics of an edited script with their predecessors. Both are named by their position in
 //! the script, but logs and queues belong to the receiver.
 
-use crate::log::Has;
+use crate::log::KnownLevel;
 use crate::scripts::{DELETED, task_of_topic};
 use crate::{Alerting, Topic};
 use alert_types::{Handler, HandlerSpec};
@@ -65,7 +65,7 @@ impl Alerting {
 
             self.log.remove(&old);
             if let Some(key) = self.log.key(topic, &handler.id, id) {
-                self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
+                self.log.edit(&key, |entry| entry.has = KnownLevel::Unknown(0));
             }
         }
     }

@@ -3,7 +3,7 @@
 use crate::log::EntryKind;
 use crate::record::Origin;
 use crate::{Alert, Alerting, Hold, HoldScope, RECOVERED_MAX, Topic, received};
-use alert_types::AlertKey;
+use alert_types::EventKey;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeSet;
 
@@ -87,7 +87,7 @@ impl Alerting {
     }
 
     /// Removes evicted alerts from the logs of routed groups, which would take a missing alert for a recovered one.
-    fn unlist(&mut self, evicted: &BTreeSet<AlertKey>) {
+    fn unlist(&mut self, evicted: &BTreeSet<EventKey>) {
         let groups =
             self.log.entries().iter().filter(|(_, entry)| matches!(entry.kind(), EntryKind::Group(_)));
         for key in groups.map(|(key, _)| key.clone()).collect::<Vec<_>>() {

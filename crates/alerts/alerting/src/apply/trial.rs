@@ -1,12 +1,12 @@
 //! The end of a trial. The log says that receivers have what the trial withheld, while they have what another server has sent.
 
-use crate::log::{GroupKey, Has, Listing, ReceiverId, fingerprint};
+use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId, fingerprint};
 use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
-use crate::subscription::Mode;
-use crate::{Alert, Alerting, MemberKey};
-use alert_types::{AlertKey, DeliveryId, Role};
+use crate::subscription::DeliveryMode;
+use crate::{Alert, AlertKey, Alerting};
+use alert_types::{DeliveryId, EventKey, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +39,7 @@ impl Trial {
     }
 }
 
-type Levels = BTreeMap<AlertKey, Level>;
+type Levels = BTreeMap<EventKey, Level>;
 
 impl Alerting {
     /// `shown` are the topics and states of the alerts that fire on the other server.
@@ -72,7 +72,7 @@ impl Alerting {
 
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
-            if matches!(subscription.mode, Mode::Routed(_)) {
+            if matches!(subscription.mode, DeliveryMode::Routed(_)) {
                 self.keep_listed(receiver, &levels);
             } else if matches!(subscription.handler.role, Role::Deliver) {
                 self.assume_levels(receiver, &subscription.topic.clone(), &levels);
@@ -133,7 +133,7 @@ impl Alerting {
     }
 
     /// Gives the routed receivers an alert whose level has ended only here, so that they get its recovery.
-    fn list_ended(&mut self, (topic, id): &AlertKey, level: Level) {
+    fn list_ended(&mut self, (topic, id): &EventKey, level: Level) {
         let ended = self.topics.with_id(topic, id).iter().filter_map(|next| {
             let mut alert =
                 next.previously_routed().filter(|alert| alert.level() == level || !next.is_firing())?;
@@ -144,7 +144,7 @@ impl Alerting {
         for alert in ended.collect::<Vec<_>>() {
             let labels = alert.routed_labels(self.severities());
             let listed =
-                (fingerprint(id, &labels), listed(&MemberKey::new(topic, id, &alert), &alert, labels));
+                (fingerprint(id, &labels), listed(&AlertKey::new(topic, id, &alert), &alert, labels));
             let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();
             for ((receiver, name), group) in groups {
                 for key in self.log.keys(&receiver, &name) {
@@ -168,7 +168,7 @@ impl Alerting {
                 self.settle(&key);
             } else {
                 self.log.edit(&key, |entry| {
-                    entry.has = Has::Level(has);
+                    entry.has = KnownLevel::Level(has);
                     entry.sent = None;
                 });
             }
@@ -178,7 +178,7 @@ impl Alerting {
 
     /// Leaves a routed receiver only the alerts that the other server shows, so that their groups are notified of the rest.
     fn keep_listed(&mut self, receiver: ReceiverId, levels: &Levels) {
-        let is_shown = |key: &MemberKey, level| levels.get(&key.event_key()) == Some(&level);
+        let is_shown = |key: &AlertKey, level| levels.get(&key.event_key()) == Some(&level);
         for key in self.log.of_receiver(receiver).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.log.edit(&key, |entry| {
                 let Some(listing) = &mut entry.listing else { return };

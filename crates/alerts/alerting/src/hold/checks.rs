@@ -2,7 +2,7 @@
 
 use super::Hold;
 use crate::rejoin::MemberMode;
-use crate::{Alert, Alerting, MemberKey};
+use crate::{Alert, AlertKey, Alerting};
 use model::{Name, Time};
 use routing::Timing;
 
@@ -75,7 +75,7 @@ impl Alerting {
     }
 
     /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
-    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &MemberKey)> {
+    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &AlertKey)> {
         self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
     }
 }

@@ -1,6 +1,6 @@
 //! Holds back what only the passing of time causes, if the alerts behind it may have ended unnoticed.
 
-use super::{Action, Context, Plan, Reason, members};
+use super::{Action, Context, Plan, Reason, firing_alerts};
 use crate::log::GroupKey;
 use crate::{Alert, Alerting, HoldScope};
 
@@ -41,7 +41,7 @@ fn is_due_by_timer(state: &Alerting, plan: &Plan, context: Context<'_>) -> bool 
 /// The unheld alerts of a group, with each summary replaced by the alerts that it stands for.
 fn underlying_alerts<'a>(state: &'a Alerting, key: &GroupKey, context: Context<'_>) -> Vec<&'a Alert> {
     let mut alerts = Vec::new();
-    for alert in members(state, key) {
+    for alert in firing_alerts(state, key) {
         if alert.source.is_summary() {
             alerts.extend(summarized(state, alert).unwrap_or_else(|| vec![alert]));
         } else if state.hold(HoldScope::Topic, &alert.source.topic, alert, context.now).is_none() {

@@ -1,10 +1,10 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
-use super::{Action, Context, Plan, Planned, Reason};
+use super::{Action, Context, Plan, PlannedNotification, Reason};
 use crate::log::{GroupKey, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
-use crate::subscription::{Mode, Subscription};
+use crate::subscription::{DeliveryMode, Subscription};
 use crate::{Alert, Alerting, HoldScope};
 use alert_types::aggregate::via;
 use alert_types::{Escalate, Matching, Role};
@@ -53,7 +53,7 @@ pub(super) fn plan(
     }
 
     let case = Case { state, subscription, alert, entry, context };
-    if let Mode::Escalation(escalate) = subscription.mode {
+    if let DeliveryMode::Escalation(escalate) = subscription.mode {
         return case.escalate(escalate);
     }
     if let Some(level) = outdated_level {
@@ -158,6 +158,6 @@ impl Case<'_> {
             IdempotencyKey::OfEvent => alert.occurrence,
             IdempotencyKey::New => content.history,
         };
-        Action::Send(Box::new(Planned { event, previous_level, variant, group: None, content }))
+        Action::Send(Box::new(PlannedNotification { event, previous_level, variant, group: None, content }))
     }
 }

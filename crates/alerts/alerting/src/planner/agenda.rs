@@ -3,14 +3,14 @@
 use crate::Hold;
 use crate::log::GroupKey;
 use crate::plan::Reason;
-use alert_types::AlertKey;
+use alert_types::EventKey;
 use model::Time;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trigger {
     Hold(Hold),
-    Alert(AlertKey),
+    Alert(EventKey),
 }
 
 /// What is remembered of a group's last plan.

@@ -3,7 +3,7 @@
 use super::takeover::groups_of;
 use crate::Alerting;
 use crate::log::GroupKey;
-use crate::plan::{Action, Context, Latest, plan};
+use crate::plan::{Action, Context, LatestValues, plan};
 use crate::results::Content;
 use alert_types::DeliveryId;
 use model::Time;
@@ -27,7 +27,7 @@ impl Alerting {
             }
         }
 
-        let context = Context { now, released: None, latest: &Latest::new() };
+        let context = Context { now, released: None, latest: &LatestValues::new() };
         let receivers = self.log.receivers().iter().filter(|(_, receiver)| owned(&receiver.topic));
         for key in receivers.flat_map(|(id, _)| groups_of(self, *id)) {
             if let Action::Send(planned) = plan(self, &key, context).action {

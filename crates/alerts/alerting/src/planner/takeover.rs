@@ -4,11 +4,11 @@
 mod recoveries;
 
 use crate::displaced::HANDOVER_MAX;
-use crate::log::{EntryKind, GroupKey, Has, Listing, LogEntry, ReceiverId, fingerprint};
+use crate::log::{EntryKind, GroupKey, KnownLevel, Listing, LogEntry, ReceiverId, fingerprint};
 use crate::plan::group::{is_acknowledged, listed, next_flush};
 use crate::results::{Content, Outcome, PlanResult};
-use crate::subscription::Mode;
-use crate::{Alert, Alerting, Hold, HoldScope, MemberKey};
+use crate::subscription::DeliveryMode;
+use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::incident::{Acknowledgement, Incident};
 use model::{Name, Time};
 use routing::Timing;
@@ -22,7 +22,8 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     let mut keys = Vec::new();
 
     for (key, entry) in state.log.of_receiver(receiver) {
-        let is_settled = matches!(entry.kind(), EntryKind::Handler(Has::Current)) && entry.failure.is_none();
+        let is_settled =
+            matches!(entry.kind(), EntryKind::Handler(KnownLevel::Current)) && entry.failure.is_none();
         if !is_settled {
             keys.push(key.clone());
         }
@@ -95,7 +96,7 @@ fn earliest_notification(alert: &Alert, timing: &Timing, entry: &LogEntry) -> Ti
 /// Doubts the acknowledgements that were due without entering the log, so that the next alert opens another incident.
 fn due_acknowledgements(state: &Alerting, receiver: ReceiverId) -> Vec<(GroupKey, Listing)> {
     let mode = state.subscription(receiver).map(|subscription| subscription.mode);
-    if !matches!(mode, Some(Mode::Routed(integration)) if integration.send_acknowledged) {
+    if !matches!(mode, Some(DeliveryMode::Routed(integration)) if integration.send_acknowledged) {
         return Vec::new();
     }
 
@@ -117,7 +118,7 @@ fn due_acknowledgements(state: &Alerting, receiver: ReceiverId) -> Vec<(GroupKey
 
 /// A routed alert that the plan will not send again.
 struct Candidate<'a> {
-    key: MemberKey,
+    key: AlertKey,
     alert: Alert,
     /// The record of its next phase.
     end: Option<&'a Alert>,
@@ -157,7 +158,7 @@ fn candidates(state: &Alerting, now: Time) -> Vec<Candidate<'_>> {
     let mut found = Vec::new();
     for (name, topic) in state.topics.iter().filter(|(name, _)| state.is_routed(name)) {
         for (id, record) in topic.alerts() {
-            let key = MemberKey::new(name, id, record);
+            let key = AlertKey::new(name, id, record);
             if let Some(alert) = just_ended(state, record) {
                 found.push(Candidate { key: key.clone(), alert, end: Some(record) });
             }
@@ -169,7 +170,7 @@ fn candidates(state: &Alerting, now: Time) -> Vec<Candidate<'_>> {
 
     for (topic, record) in state.displaced.iter().filter(|(topic, _)| state.is_routed(topic)) {
         if let Some(alert) = just_ended(state, record) {
-            let key = MemberKey::new(topic, &record.state.id.as_str().into(), record);
+            let key = AlertKey::new(topic, &record.state.id.as_str().into(), record);
             found.push(Candidate { key, alert, end: Some(record) });
         }
     }
@@ -192,7 +193,7 @@ fn may_be_newly_held(state: &Alerting, topic: &str, alert: &Alert, now: Time) ->
 }
 
 /// Only silences and acknowledgements have times. Other holds count as they are now.
-fn was_held(state: &Alerting, key: &MemberKey, alert: &Alert, at: Time, now: Time) -> bool {
+fn was_held(state: &Alerting, key: &AlertKey, alert: &Alert, at: Time, now: Time) -> bool {
     // An acknowledgement that seems older than its alert has the time of another clock, and may be as late as now.
     let latest = |time| if time < alert.phase.since { now } else { time };
     let then = Alert { ack: alert.ack.clone().filter(|ack| latest(ack.time) <= at), ..alert.clone() };

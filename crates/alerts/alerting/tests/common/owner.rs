@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 pub struct Owner {
     pub id: u64,
     pub planner: Planner,
-    pub submitted: Submitted,
+    pub submitted: FakeSender,
     has_started: bool,
 }
 
 #[derive(Default)]
-pub struct Submitted {
+pub struct FakeSender {
     pending: BTreeMap<DeliveryId, Delivery>,
     pub withdrawn: Vec<Delivery>,
 }
 
-impl Sender for Submitted {
+impl Sender for FakeSender {
     fn owns(&self, _: &str) -> bool {
         true
     }

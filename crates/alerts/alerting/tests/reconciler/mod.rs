@@ -5,7 +5,7 @@
 mod side;
 mod world;
 
-use alerting::log::{LogEntry, Sent};
+use alerting::log::{LastDelivery, LogEntry};
 use alerting::rejoin::Report;
 use catalog::OutboxLimits;
 use model::Level::{self, Critical, Ok, Warning};
@@ -360,7 +360,7 @@ fn known_after_merges(last: &[(Level, u64)]) -> Level {
 
     let key = state.log.key("cpu", "direct", &"a".into()).unwrap();
     for (member, &(level, history)) in (2..).zip(last) {
-        let sent = Some(Sent {
+        let sent = Some(LastDelivery {
             level,
             time: alert.state.time,
             at: 0,

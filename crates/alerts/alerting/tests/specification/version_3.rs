@@ -1,6 +1,6 @@
 //! The commands that a member of cluster version 3 proposed, to build the states that an upgrade converts.
 
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::{Catalog, Command, OutboxLimits};
 use model::{Level, Name, Time};
 
@@ -17,7 +17,7 @@ pub fn proposal(command: Command) -> Command {
     }
 }
 
-fn without_sources(alerts: Vec<Selected>) -> Vec<(Name, Name, Level)> {
+fn without_sources(alerts: Vec<SelectedAlert>) -> Vec<(Name, Name, Level)> {
     alerts.into_iter().map(|alert| (alert.topic, alert.id, alert.level)).collect()
 }
 

@@ -4,10 +4,10 @@ use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert_types::{Delivery, DropReason, HandlerSpec, SilenceSpec};
-use alerting::MemberKey;
+use alerting::AlertKey;
 use alerting::Orphan;
 use alerting::planner::Attempt;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::{Command, OutboxLimits, Status, received};
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet};
 use serde_json::{Value, json};
@@ -260,11 +260,11 @@ impl World {
     }
 
     /// As the API does, from the open topics.
-    fn select(&self, (rule, host): AlertId) -> Vec<Selected> {
+    fn select(&self, (rule, host): AlertId) -> Vec<SelectedAlert> {
         let task = if rule == RECEIVED_RULE { Name::default() } else { name(rule) };
         let found = self.member.catalog.topics().filter_map(|(topic, _)| {
             let level = self.member.catalog.alerting().topics.alert(topic, &name(host), &task)?.level();
-            Some(Selected { topic: topic.clone(), id: name(host), task: Some(task.clone()), level })
+            Some(SelectedAlert { topic: topic.clone(), id: name(host), task: Some(task.clone()), level })
         });
         found.collect()
     }
@@ -303,7 +303,7 @@ impl World {
         let mut orphans = Vec::new();
         for (topic, alerts) in self.member.catalog.alerting().topics.iter() {
             for (id, alert) in alerts.firing().filter(|(_, alert)| alert.source.task == name(rule)) {
-                let key = MemberKey { topic: topic.clone(), id: id.clone(), task: name(rule) };
+                let key = AlertKey { topic: topic.clone(), id: id.clone(), task: name(rule) };
                 orphans.push(Orphan { key, revision: alert.revision, reason: "its task was deleted".into() });
             }
         }
@@ -458,7 +458,7 @@ impl World {
 
     fn arrive(&mut self, endpoint: &str, delivery: &Delivery, is_unreported: bool) {
         let state = &delivery.event.state;
-        let routed = |(_, alert): &(_, routing::Alert)| {
+        let routed = |(_, alert): &(_, routing::RoutedAlert)| {
             let [rule, host] =
                 ["alertname", "host"].map(|label| alert.labels.get(label).unwrap().parse().unwrap());
             ((rule, host), if alert.ends.is_some() { 0 } else { alert.level as u8 })

@@ -5,7 +5,7 @@ use super::queue::Job;
 use super::remote::{RemoteAttempt, RemoteResult, integration_digest};
 use super::runner::{Outcome, observed_attempt};
 use super::{Deliverer, LaneName, Shared};
-use crate::Cause;
+use crate::FailureCause;
 use http_client::reachability;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -94,11 +94,11 @@ impl Failover {
     /// A receiver may admit only some members, so a refusal is final only after each has had its turn.
     fn reconsider(&mut self, member: u64, result: RemoteResult, peers: &[u64]) -> RemoteResult {
         match result {
-            RemoteResult::Failed { error, retryable: false, cause: Cause::Other, reached, .. }
+            RemoteResult::Failed { error, retryable: false, cause: FailureCause::Other, reached, .. }
                 if reached.is_empty() && self.probe.is_none() && self.refusals < peers.len() =>
             {
                 self.refusals += usize::from(self.via == Some(member));
-                RemoteResult::Unreachable { error, cause: Cause::Other }
+                RemoteResult::Unreachable { error, cause: FailureCause::Other }
             }
             result => result,
         }

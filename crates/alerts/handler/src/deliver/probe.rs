@@ -2,9 +2,9 @@
 
 use super::{Deliverer, runner, wall_clock};
 use crate::{Retry, service_test};
-use alert_types::{AlertKey, Delivery, HandlerSpec, ReceiverKind};
+use alert_types::{Delivery, EventKey, HandlerSpec, ReceiverKind};
 use model::{Event, EventState, Identity, Level, Name, TagSet};
-use routing::{Alert, Notification};
+use routing::{Notification, RoutedAlert};
 use std::sync::Arc;
 
 const ID: &str = "farad-test";
@@ -26,7 +26,7 @@ impl Deliverer {
         let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
         let group = ReceiverKind::of(topic).routed_name().map(|receiver| {
             let labels = TagSet::new([("alertname", ID), ("severity", "critical")]);
-            let alert = Alert {
+            let alert = RoutedAlert {
                 labels: labels.clone(),
                 annotations: TagSet::new([("summary", MESSAGE)]),
                 level: Level::Critical,
@@ -35,7 +35,7 @@ impl Deliverer {
             };
 
             let key = ID.to_owned();
-            let alerts = vec![(AlertKey::default(), alert)];
+            let alerts = vec![(EventKey::default(), alert)];
             Arc::new(Notification {
                 receiver: receiver.into(),
                 key,

@@ -1,9 +1,9 @@
 //! A lane's queue: ordering, retries, backoff and limits. It chooses the next step, which the runner executes.
 
 use super::failover::Failover;
-use super::{Report, Settings, Shared, span, wall_clock};
+use super::{DeliveryReport, Settings, Shared, span, wall_clock};
 use crate::destination::{Destination, Turn};
-use crate::{Cause, DeliveryError, Error, Handler, Handlers, Retry};
+use crate::{BuildError, DeliveryError, FailureCause, Handlers, ReceiverClient, Retry};
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use limits::Backoff;
 use model::{Name, Time};
@@ -28,7 +28,7 @@ pub(super) struct Queue {
     topic: Name,
     pub spec: Arc<HandlerSpec>,
     /// An error if its kind is disabled.
-    pub handler: Result<Arc<dyn Handler>, Error>,
+    pub handler: Result<Arc<dyn ReceiverClient>, BuildError>,
     /// A FIFO queue for each alert ID. Only its head is ready, waiting or in flight, which keeps the alert's order.
     pub events: BTreeMap<Arc<str>, VecDeque<Delivery>>,
     /// The alert ID of each delivery.
@@ -45,7 +45,7 @@ pub(super) struct Queue {
     /// Only for deliveries that were refused or have reached some recipients.
     retries: BTreeMap<DeliveryId, Retry>,
     /// Reports that the runner has yet to send.
-    pub reports: VecDeque<Report>,
+    pub reports: VecDeque<DeliveryReport>,
     pub bytes: u64,
     pub running: bool,
     pub retired: bool,
@@ -72,14 +72,14 @@ pub(super) struct Counts {
 /// An attempt to make.
 pub(super) struct Job {
     pub delivery: Delivery,
-    pub handler: Arc<dyn Handler>,
+    pub handler: Arc<dyn ReceiverClient>,
     pub retry: Retry,
     pub failover: Arc<Mutex<Failover>>,
 }
 
 /// The next step of a lane's runner.
 pub(super) enum Step {
-    Report(VecDeque<Report>),
+    Report(VecDeque<DeliveryReport>),
     Start(Job),
     /// Wait for an attempt to end, for the lane to change, for a time, or for a turn at a destination.
     Wait {
@@ -243,7 +243,7 @@ impl Queue {
 
     pub fn report_dropped(&mut self, id: DeliveryId, reason: DropReason, error: String) {
         self.count_dropped(reason, &error);
-        self.reports.push_back(Report::Dropped { id, reason, error });
+        self.reports.push_back(DeliveryReport::Dropped { id, reason, error });
     }
 
     /// Counts and logs a dropped delivery.
@@ -361,7 +361,7 @@ impl Queue {
 
     /// Starts an attempt of the oldest ready delivery. The attempt gets a copy, and the original stays queued for
     /// retries.
-    fn start_attempt(&mut self, handler: Arc<dyn Handler>) -> Option<Job> {
+    fn start_attempt(&mut self, handler: Arc<dyn ReceiverClient>) -> Option<Job> {
         let id = self.ready.pop_first()?;
         let event = self.index.get(&id)?;
         let delivery = self.find(id, event)?.clone();
@@ -405,7 +405,7 @@ impl Queue {
         drop(unreported);
 
         self.paused_until = None;
-        self.reports.push_back(Report::Delivered { id });
+        self.reports.push_back(DeliveryReport::Delivered { id });
 
         let was_down = self.failures >= FAILURES_MAX;
         self.failures = 0;
@@ -472,12 +472,12 @@ impl Queue {
         self.in_flight.remove(&id);
         self.wait(id, wait);
         let next_at = wall_clock().saturating_add(i64::try_from(wait.as_nanos()).unwrap_or(i64::MAX));
-        self.reports.push_back(Report::Failed {
+        self.reports.push_back(DeliveryReport::Failed {
             id,
             attempts,
             next_at,
             error: message,
-            may_have_arrived: error.cause == Cause::NoResponse || !error.reached.is_empty(),
+            may_have_arrived: error.cause == FailureCause::NoResponse || !error.reached.is_empty(),
         });
         Some(attempts)
     }

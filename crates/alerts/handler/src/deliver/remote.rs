@@ -2,7 +2,7 @@
 
 use super::Deliverer;
 use super::runner::{self, Outcome};
-use crate::{Cause, DeliveryError, Handlers, Retry};
+use crate::{DeliveryError, FailureCause, Handlers, Retry};
 use alert_types::Delivery;
 use serde::{Deserialize, Serialize};
 use std::pin::Pin;
@@ -53,20 +53,20 @@ pub enum RemoteResult {
         error: String,
         retryable: bool,
         retry_after: Option<Duration>,
-        cause: Cause,
+        cause: FailureCause,
         retry: Retry,
         reached: Box<[String]>,
     },
     /// Another member may do better.
     Unreachable {
         error: String,
-        cause: Cause,
+        cause: FailureCause,
     },
 }
 
 impl RemoteResult {
     pub fn not_attempted(why: impl ToString) -> RemoteResult {
-        RemoteResult::Unreachable { error: why.to_string(), cause: Cause::Other }
+        RemoteResult::Unreachable { error: why.to_string(), cause: FailureCause::Other }
     }
 
     pub(super) fn into_outcome(self, before: Retry) -> Outcome {
@@ -113,7 +113,7 @@ impl Deliverer {
         let task = self.shared.runtime.spawn(attempt.run(self.shared.handlers.load_full()));
         task.await.unwrap_or_else(|error| RemoteResult::Unreachable {
             error: error.to_string(),
-            cause: Cause::NoResponse,
+            cause: FailureCause::NoResponse,
         })
     }
 }

@@ -4,7 +4,7 @@ use super::lane::Lane;
 use super::queue::{Job, Step};
 use super::{Shared, failover};
 use crate::destination::{Destination, Turn};
-use crate::{Cause, DeliveryError, Handler, Retry, fallback};
+use crate::{DeliveryError, FailureCause, ReceiverClient, Retry, fallback};
 use alert_types::{Delivery, DeliveryId};
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -56,7 +56,7 @@ fn panicked(error: &JoinError) -> DeliveryError {
 /// Also returns the receiver's address if the attempt has failed without reaching it.
 pub(super) async fn observed_attempt(
     delivery: &Delivery,
-    handler: &dyn Handler,
+    handler: &dyn ReceiverClient,
     retry: &mut Retry,
     connect_timeout: Option<Duration>,
 ) -> (Result<(), DeliveryError>, Option<String>) {
@@ -71,13 +71,13 @@ pub(super) async fn observed_attempt(
 /// Sends the notification, or the minimal one once the receiver has refused its content.
 pub(super) async fn attempt(
     delivery: &Delivery,
-    handler: &dyn Handler,
+    handler: &dyn ReceiverClient,
     retry: &mut Retry,
 ) -> Result<(), DeliveryError> {
     let mut refusal = None;
     if !retry.is_plain() {
         match send(delivery, handler, retry).await {
-            Err(error) if error.cause == Cause::Content => {
+            Err(error) if error.cause == FailureCause::Content => {
                 retry.refusal = Some(error.to_string());
                 refusal = Some(error);
             }
@@ -92,7 +92,7 @@ pub(super) async fn attempt(
 
 pub(super) async fn send(
     delivery: &Delivery,
-    handler: &dyn Handler,
+    handler: &dyn ReceiverClient,
     retry: &Retry,
 ) -> Result<(), DeliveryError> {
     let limit = handler.limits().timeout;
@@ -100,7 +100,7 @@ pub(super) async fn send(
         Ok(result) => result,
         Err(_) => {
             Err(DeliveryError::retryable("delivery took too long", format!("no success within {limit:?}"))
-                .caused_by(Cause::NoResponse))
+                .caused_by(FailureCause::NoResponse))
         }
     }
 }

@@ -1,10 +1,10 @@
 //! `alerta`: an alert in Alerta, which itself recognises repeated ones by environment, resource and event.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::DeliveryError;
 use crate::links::LABEL;
 use crate::markup::Markup;
-use crate::options::{Options, duration, strings, text, values};
+use crate::options::{CheckedOptions, duration, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{FAILED, Request, Web, below, by_status, data};
@@ -13,7 +13,7 @@ use model::Level;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "alerta",
     config: "alerta.HandlerConfig",
     about: "Sends the event to Alerta.",
@@ -38,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
         values("attributes", &["attribute"], "Additional attributes; strings are templates.").template(),
         duration("timeout", &["timeout"], "Time until Alerta expires the alert; 24 h if zero."),
     ],
-    table: "alerta",
+    section: "alerta",
     test: &[
         ("resource", Target::Option("resource"), Start::Json("\"testResource\"")),
         ("event", Target::Option("event"), Start::Json("\"testEvent\"")),
@@ -62,7 +62,7 @@ pub(super) static KIND: Kind = Kind {
 
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.alerta.clone();
     let template = |name, default: &str| Text::parse(name, &options.text_or(name, default)?);
     let resource = template("resource", "{{ .Name }}")?;
@@ -85,7 +85,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
 
     let links = services.links();
     Web {
-        table: "alerta",
+        section: "alerta",
         enabled: section.enabled,
         tls: Tls { insecure_skip_verify: section.insecure_skip_verify, ..Tls::default() },
         secrets: vec![token.clone()],
@@ -100,7 +100,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
             let event = event.render(&context)?;
             if resource.is_empty() || event.is_empty() {
                 let why = "Resource and Event are required to send an alert";
-                return Err(DeliveryError::lasting(FAILED, why));
+                return Err(DeliveryError::permanent(FAILED, why));
             }
 
             let tags = delivery.event.tags.iter().map(|(name, value)| format!("{name}={value}"));

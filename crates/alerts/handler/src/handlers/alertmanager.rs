@@ -1,23 +1,23 @@
 //! `alertmanager`: posts alerts to version 2 of Alertmanager's API.
 
-use super::{BuildResult, Kind, Method, Services};
-use crate::options::{Options, text};
+use super::{BuildResult, HandlerKind, Method, Services};
+use crate::options::{CheckedOptions, text};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status, time};
 use http_client::Tls;
 use model::{Event, EventState, Level, TagSet};
-use routing::{Alert, Severities};
+use routing::{RoutedAlert, Severities};
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "alertmanager",
     config: "alertmanager.HandlerConfig",
     about: "Sends alerts to an Alertmanager, with the [labels](routing-tree.md#alerts-of-tasks) that they have in a routing tree. \
             Alertmanager forgets alerts when it restarts, so use `repeat-interval`. For a cluster, add a handler for each member.",
     method: Some(Method { name: "alertmanager", go: "AlertmanagerHandler", ..Method::PLAIN }),
     options: &[text("url", &["URL"], "Base URL of the Alertmanager.").hidden_by(hide_in_url)],
-    table: "alertmanager",
+    section: "alertmanager",
     test: &[
         ("url", Target::Option("url"), Start::Setting("url")),
         ("message", Target::Message, Start::Json("\"test alertmanager message\"")),
@@ -32,14 +32,14 @@ const LIFETIME: i64 = 365 * 86_400 * 1_000_000_000;
 /// With reminders, an alert whose recovery is lost ends after this many of them are missing.
 const RENEWALS: i64 = 4;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.alertmanager.clone();
     let url = options.text_or("url", &section.url)?;
     let routes = services.routes.clone();
     let links = services.links();
 
     Web {
-        table: "alertmanager",
+        section: "alertmanager",
         enabled: section.enabled,
         tls: Tls { ca: section.ssl_ca.clone(), ..Tls::default() },
         secrets: vec![section.token.clone()],
@@ -47,7 +47,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
             let event = &*delivery.event;
             let state = &delivery.event.state;
             let severities = routes.load().as_ref().map_or_else(Severities::default, |routes| routes.severities.clone());
-            let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
+            let alert = |level| RoutedAlert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
             let firing = (state.level != Level::Ok).then(|| alert(state.level));
 
             // Alertmanager treats each severity as a separate alert, so the previous one must end.
@@ -58,7 +58,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
             let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
 
             let alerts = ends.into_iter().filter_map(|(alert, ends)| {
-                let Alert { labels, annotations, starts, .. } = alert?;
+                let RoutedAlert { labels, annotations, starts, .. } = alert?;
                 let mut json = json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) });
                 if let Some(page) = links.page(delivery) {
                     json["generatorURL"] = page.into();

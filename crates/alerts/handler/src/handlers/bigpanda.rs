@@ -1,8 +1,8 @@
 //! `bigpanda`: an alert in BigPanda.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{Options, text, values};
+use crate::options::{CheckedOptions, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
@@ -12,7 +12,7 @@ use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "bigpanda",
     config: "bigpanda.HandlerConfig",
     about: "Sends an alert to BigPanda, with the event's tags and fields. Those named like a property of the alert get a prefix: `tag_status`, `field_status`.",
@@ -25,7 +25,7 @@ pub(super) static KIND: Kind = Kind {
         text("secondary-property", &["secondaryProperty"], "Name of BigPanda's secondary property."),
         values("attributes", &["attribute"], "Additional attributes; strings are templates.").template(),
     ],
-    table: "bigpanda",
+    section: "bigpanda",
     test: &[
         ("app_key", Target::Option("app-key"), Start::Setting("app-key")),
         ("message", Target::Message, Start::Json("\"test bigpanda message\"")),
@@ -70,7 +70,7 @@ fn property(prefix: &str, name: &str) -> String {
     }
 }
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.bigpanda.clone();
     let app_key = options.text_or("app-key", &section.app_key)?;
     let url = options.text_or("url", &section.url)?;
@@ -84,7 +84,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "bigpanda",
+        section: "bigpanda",
         enabled: section.enabled,
         tls: Tls { insecure_skip_verify: section.insecure_skip_verify, ..Tls::default() },
         secrets: vec![section.token.clone()],

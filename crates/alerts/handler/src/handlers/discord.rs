@@ -1,8 +1,8 @@
 //! `discord`: an embed in the colour of the level, by a webhook.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::discord::{DESCRIPTION_CHARS_MAX, Embed, Message, TITLE_CHARS_MAX, color, escaped};
 use crate::settings::chosen;
@@ -11,7 +11,7 @@ use crate::web::{Web, by_status, no_workspace, time};
 use http_client::Tls;
 use serde_json::Value;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "discord",
     config: "discord.HandlerConfig",
     about: "Posts to a Discord channel.",
@@ -27,7 +27,7 @@ pub(super) static KIND: Kind = Kind {
         text("avatar-url", &["avatarURL"], "URL of the sender's avatar."),
         text("embed-title", &["embedTitle"], "Title of the message; a template.").template(),
     ],
-    table: "discord",
+    section: "discord",
     test: &[
         ("workspace", Target::Option("workspace"), Start::Setting("workspace")),
         ("message", Target::Message, Start::Json("\"test discord message\"")),
@@ -46,7 +46,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let workspace = options.text("workspace")?;
     let Some(section) =
         chosen(&services.config.discord, &workspace, |section| (section.workspace.as_str(), section.default))
@@ -66,7 +66,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "discord",
+        section: "discord",
         enabled: section.enabled,
         tls: Tls {
             ca: section.ssl_ca,

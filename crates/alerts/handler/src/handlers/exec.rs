@@ -4,10 +4,10 @@
 //! times, because it may have done its work before it failed. The attempts are spread over minutes, since the program
 //! often forwards the alert to a service that is briefly unavailable.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
-use crate::options::{Options, strings, text};
+use crate::options::{CheckedOptions, strings, text};
 use alert_types::Delivery;
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;
@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "exec",
     config: "alert.ExecHandlerConfig",
     about: "Runs a program with the event as JSON on its standard input.",
@@ -31,7 +31,7 @@ pub(super) static KIND: Kind = Kind {
         text("prog", &[], "The program, looked up in `PATH`."),
         strings("args", &[], "Arguments of the program."),
     ],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
@@ -50,7 +50,7 @@ const ATTEMPTS_MAX: u32 = 5;
 /// The wait after the first attempt. It is four times as long after each further one: 5 s, 20 s, 80 s, 320 s.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-fn build(options: &Options<'_>, _: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, _: &Services) -> BuildResult {
     Ok(Arc::new(Exec { prog: options.needed_text("prog")?, args: options.strings("args")? }))
 }
 
@@ -59,7 +59,7 @@ struct Exec {
     args: Vec<String>,
 }
 
-impl Handler for Exec {
+impl ReceiverClient for Exec {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: Some(ATTEMPTS_MAX) }
     }

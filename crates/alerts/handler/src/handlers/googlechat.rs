@@ -1,21 +1,21 @@
 //! `googlechat`: a card in a space of Google Chat, by an incoming webhook.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, clip, short_id};
 use http_client::Tls;
 use serde_json::json;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "googlechat",
     config: "googlechat.HandlerConfig",
     about: "Posts a card to a space in Google Chat. The notifications of one alert share a thread.",
     method: Some(Method { name: "googleChat", go: "GoogleChatHandler", ..Method::PLAIN }),
     options: &[text("url", &["URL"], "Webhook of the space.").secret()],
-    table: "googlechat",
+    section: "googlechat",
     test: &[
         ("url", Target::Option("url"), Start::Setting("url")),
         ("message", Target::Message, Start::Json("\"test googlechat message\"")),
@@ -28,7 +28,7 @@ pub(super) static KIND: Kind = Kind {
 const TEXT_CHARS_MAX: usize = 4000;
 const TITLE_CHARS_MAX: usize = 200;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.googlechat;
     let webhook = options.text_or("url", &section.url)?;
     let separator = if webhook.contains('?') { '&' } else { '?' };
@@ -37,7 +37,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "googlechat",
+        section: "googlechat",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![webhook],

@@ -1,15 +1,15 @@
 //! `hipchat`: a notification in a room.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status};
 use http_client::Tls;
 use model::Level;
 use serde_json::json;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "hipchat",
     config: "hipchat.HandlerConfig",
     about: "Posts to a HipChat room. Atlassian has discontinued HipChat.",
@@ -18,7 +18,7 @@ pub(super) static KIND: Kind = Kind {
         text("room", &["room"], "Name or id of the room."),
         text("token", &["token"], "Token for the room.").secret(),
     ],
-    table: "hipchat",
+    section: "hipchat",
     test: &[
         ("room", Target::Option("room"), Start::Setting("room")),
         ("message", Target::Message, Start::Json("\"test hipchat message\"")),
@@ -29,14 +29,14 @@ pub(super) static KIND: Kind = Kind {
 
 const CHARS_MAX: usize = 10_000;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.hipchat.clone();
     let room = options.text_or("room", &section.room)?;
     let token = options.text_or("token", &section.token)?;
     let messages = services.messages.clone();
 
     Web {
-        table: "hipchat",
+        section: "hipchat",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![token.clone()],

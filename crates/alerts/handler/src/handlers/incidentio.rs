@@ -1,15 +1,15 @@
 //! `incidentio`: an event for an HTTP alert source of incident.io. The event's id is the deduplication key.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, short_id, without_empty};
 use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "incidentio",
     config: "incidentio.HandlerConfig",
     about: "Opens and resolves alerts in incident.io, through an HTTP alert source. The metadata has the level, tags and annotations.",
@@ -18,7 +18,7 @@ pub(super) static KIND: Kind = Kind {
         text("url", &["URL"], "URL of the alert source."),
         text("token", &["token"], "Token of the alert source.").secret(),
     ],
-    table: "incidentio",
+    section: "incidentio",
     test: &[
         ("url", Target::Option("url"), Start::Setting("url")),
         ("message", Target::Message, Start::Json("\"test incidentio message\"")),
@@ -30,14 +30,14 @@ pub(super) static KIND: Kind = Kind {
 const TITLE_CHARS_MAX: usize = 255;
 const DESCRIPTION_CHARS_MAX: usize = 10_000;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.incidentio;
     let url = options.text_or("url", &section.url)?;
     let token = options.text_or("token", &section.token)?;
     let links = services.links();
 
     Web {
-        table: "incidentio",
+        section: "incidentio",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![token.clone()],

@@ -1,25 +1,25 @@
 //! `publish`, `aggregate`, `escalate` and `route`: handlers that pass events on. The `alerting` crate carries
 //! them out, so that it happens once however many members there are. Only their options are declared here.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, ReceiverClient, Retry, Services};
 use crate::DeliveryError;
-use crate::options::{Options, duration, strings, text};
+use crate::options::{CheckedOptions, duration, strings, text};
 use alert_types::Delivery;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) static PUBLISH: Kind = Kind {
+pub(super) static PUBLISH: HandlerKind = HandlerKind {
     name: alert_types::PUBLISH,
     config: "alert.PublishHandlerConfig",
     about: "Publishes the event to other topics.",
     method: None,
     options: &[strings("topics", &[], "The target topics.")],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
 
-pub(super) static AGGREGATE: Kind = Kind {
+pub(super) static AGGREGATE: HandlerKind = HandlerKind {
     name: alert_types::AGGREGATE,
     config: "alert.AggregateHandlerConfig",
     about: "Groups events and publishes one summary event to another topic.",
@@ -41,12 +41,12 @@ pub(super) static AGGREGATE: Kind = Kind {
             "Delay before the first summary. Later ones follow at each `interval`, for all groups together.",
         ),
     ],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
 
-pub(super) static ESCALATE: Kind = Kind {
+pub(super) static ESCALATE: HandlerKind = HandlerKind {
     name: alert_types::ESCALATE,
     config: "alert.EscalateHandlerConfig",
     about: "Publishes an alert to another topic if it is not acknowledged in time.",
@@ -55,36 +55,36 @@ pub(super) static ESCALATE: Kind = Kind {
         duration("after", &[], "How long to wait for an acknowledgement."),
         text("topic", &[], "The target topic."),
     ],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
 
-pub(super) static ROUTE: Kind = Kind {
+pub(super) static ROUTE: HandlerKind = HandlerKind {
     name: alert_types::ROUTE,
     config: "alert.RouteHandlerConfig",
     about: "Gives the topic's alerts to the [routing tree](routing-tree.md).",
     method: None,
     options: &[],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
 
-fn build(_: &Options<'_>, _: &Services) -> BuildResult {
+fn build(_: &CheckedOptions<'_>, _: &Services) -> BuildResult {
     Ok(Arc::new(Inside))
 }
 
 /// A placeholder for these kinds. It never gets a delivery.
 struct Inside;
 
-impl Handler for Inside {
+impl ReceiverClient for Inside {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(1), concurrency_max: 1, attempts_max: Some(1) }
     }
 
     fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         let error = "handlers of this kind make no deliveries; this is a bug in Farad, please report it";
-        Box::pin(async move { Err(DeliveryError::lasting("cannot deliver", error)) })
+        Box::pin(async move { Err(DeliveryError::permanent("cannot deliver", error)) })
     }
 }

@@ -1,9 +1,9 @@
 //! `jira`: one issue for each firing alert, which a label identifies.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
 use crate::markup::Markup;
-use crate::options::{Options, strings, text, values};
+use crate::options::{CheckedOptions, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::services::jira::{Change, Fields, Issue, SUMMARY_CHARS_MAX, TEXT_CHARS_MAX, is_cloud, label};
 use crate::web::{Web, below, by_status};
@@ -11,7 +11,7 @@ use http_client::Tls;
 use model::Level;
 use serde_json::json;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "jira",
     config: "jira.HandlerConfig",
     about: "Creates an issue in Jira, comments on it when the level changes, and resolves it. The first line of the message is its \
@@ -25,7 +25,7 @@ pub(super) static KIND: Kind = Kind {
         values("fields", &["issueField"], "Further fields of the issue, by id."),
         text("resolve-transition", &["resolveTransition"], "Name of the transition at a recovery."),
     ],
-    table: "jira",
+    section: "jira",
     test: &[
         ("project", Target::Option("project"), Start::Setting("project")),
         ("message", Target::Message, Start::Json("\"test jira message\"")),
@@ -34,7 +34,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.jira.clone();
     let project = options.text_or("project", &section.project)?;
     let transition = options.text_or("resolve-transition", &section.resolve_transition)?;
@@ -46,7 +46,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "jira",
+        section: "jira",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.token.clone()],

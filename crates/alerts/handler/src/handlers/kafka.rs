@@ -5,13 +5,13 @@ mod partition;
 
 pub use cluster::Clusters;
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
-use crate::options::{Options, switch, text};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
+use crate::options::{CheckedOptions, switch, text};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
 use crate::view::EventView;
 use crate::web::{disabled, unusable};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use cluster::Cluster;
 use partition::Algorithm;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use template::Template;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "kafka",
     config: "kafka.HandlerConfig",
     about: "Writes the event to a Kafka topic, with its id as the key. The header `idempotency-key` is the same for each attempt. While a broker throttles Farad for a quota, it may store a record repeatedly.",
@@ -50,7 +50,7 @@ pub(super) static KIND: Kind = Kind {
             "Hash that maps the id to a partition: `crc32` like librdkafka (the default), `murmur2` like the Java client, `murmur3`, or `fnv-1a` like Sarama.",
         ),
     ],
-    table: "kafka",
+    section: "kafka",
     test: &[
         ("cluster", Target::Option("cluster"), Start::Json("\"example\"")),
         ("topic", Target::Option("topic"), Start::Json("\"test\"")),
@@ -60,19 +60,20 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let id = options.text("cluster")?;
     let template = match options.text("template")?.as_str() {
         "" => None,
         source => Some(parse(source)?),
     };
     let algorithm = options.text("partitionAlgorithm")?;
-    let algorithm = Algorithm::parse(&algorithm)
-        .ok_or_else(|| Error::Invalid(format!("invalid partition algorithm: {}", tick::quote(&algorithm))))?;
+    let algorithm = Algorithm::parse(&algorithm).ok_or_else(|| {
+        BuildError::Invalid(format!("invalid partition algorithm: {}", tick::quote(&algorithm)))
+    })?;
 
     let Some(section) = chosen(&services.config.kafka, &id, |section| (section.id.as_str(), false)) else {
         let why = format!("unknown cluster {}: the configuration has no such [[kafka]]", tick::quote(&id));
-        return Err(Error::Invalid(why));
+        return Err(BuildError::Invalid(why));
     };
 
     if !section.enabled {
@@ -89,16 +90,16 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
 }
 
 /// Fails if one of the clusters has settings that cannot be used.
-pub(super) fn check(services: &Services) -> Result<(), Error> {
+pub(super) fn check(services: &Services) -> Result<(), BuildError> {
     let mut enabled = services.config.kafka.iter().filter(|section| section.enabled);
     enabled
         .try_for_each(|section| services.kafka.get(section, &services.clients).map(drop))
-        .map_err(Error::Invalid)
+        .map_err(BuildError::Invalid)
 }
 
-fn parse(source: &str) -> Result<Template, Error> {
+fn parse(source: &str) -> Result<Template, BuildError> {
     Template::text(source, "kafka alert template")
-        .map_err(|error| Error::Invalid(format!("failed to parse template: {error}")))
+        .map_err(|error| BuildError::Invalid(format!("failed to parse template: {error}")))
 }
 
 struct Messages {
@@ -109,7 +110,7 @@ struct Messages {
     algorithm: Option<Algorithm>,
 }
 
-impl Handler for Messages {
+impl ReceiverClient for Messages {
     fn limits(&self) -> Limits {
         // Longer than the cluster's own timeout, which must fire first to reset the connection.
         let timeout = self.cluster.timeout + Duration::from_secs(5);
@@ -149,7 +150,7 @@ impl Messages {
         let mut body = String::new();
         template
             .render(&view, &mut body)
-            .map_err(|error| DeliveryError::lasting("failed to execute alert template", error))?;
+            .map_err(|error| DeliveryError::permanent("failed to execute alert template", error))?;
         Ok(body.into_bytes())
     }
 }

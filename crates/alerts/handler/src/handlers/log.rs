@@ -2,10 +2,10 @@
 //!
 //! The file is opened for each event, as in Kapacitor, so that it may be rotated at any time.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::error::os_text;
-use crate::options::{Options, mode, text};
-use crate::{DeliveryError, Error};
+use crate::options::{CheckedOptions, mode, text};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "log",
     config: "alert.LogHandlerConfig",
     about: "Appends the event as a line of JSON to a file.",
@@ -29,7 +29,7 @@ pub(super) static KIND: Kind = Kind {
         text("path", &[], "An absolute path."),
         mode("mode", &["mode"], "Permissions of a new file; 0600 by default."),
     ],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
@@ -38,20 +38,26 @@ const MODE: u32 = 0o600;
 const WRITE_FAILED: &str = "failed to write the alert log";
 const OWNER_WRITES: u32 = 0o200;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     // A script that sets no mode gives zero.
     let mode = options.mode("mode")?.filter(|mode| *mode != 0).unwrap_or(MODE);
     if mode & OWNER_WRITES == 0 {
-        return Err(Error::Invalid(format!("invalid file mode {}, must be user writable", mode_text(mode))));
+        return Err(BuildError::Invalid(format!(
+            "invalid file mode {}, must be user writable",
+            mode_text(mode)
+        )));
     }
 
     let path = PathBuf::from(options.text("path")?);
     if !path.is_absolute() {
-        return Err(Error::Invalid(format!("log path must be absolute: {} is not absolute", path.display())));
+        return Err(BuildError::Invalid(format!(
+            "log path must be absolute: {} is not absolute",
+            path.display()
+        )));
     }
 
     let own_paths = services.own_paths.as_slice().into();
-    refuse_own(&path, &own_paths).map_err(Error::Invalid)?;
+    refuse_own(&path, &own_paths).map_err(BuildError::Invalid)?;
     Ok(Arc::new(Log { path, mode, own_paths, writing: Arc::default() }))
 }
 
@@ -85,7 +91,7 @@ struct Log {
     writing: Arc<Mutex<()>>,
 }
 
-impl Handler for Log {
+impl ReceiverClient for Log {
     fn limits(&self) -> Limits {
         // One at a time, so that the lines are in the order of their events.
         Limits { timeout: Duration::from_secs(10), concurrency_max: 1, attempts_max: None }
@@ -107,7 +113,7 @@ impl Handler for Log {
             let written = tokio::task::spawn_blocking(move || {
                 let _guard = guard;
                 refuse_own(&real_path(&path), &own_paths)
-                    .map_err(|why| DeliveryError::lasting(WRITE_FAILED, why))?;
+                    .map_err(|why| DeliveryError::permanent(WRITE_FAILED, why))?;
 
                 let mut options = OpenOptions::new();
                 // Not blocking: opening a pipe that nobody reads would wait for ever.

@@ -4,13 +4,13 @@ mod connection;
 
 pub use connection::Brokers;
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
-use crate::options::{Options, choice, text, truth};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
+use crate::options::{CheckedOptions, choice, text, truth};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
 use crate::template_data::{TemplateData, Text};
 use crate::web::{disabled, unusable};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use connection::{Broker, FAILED};
 use rumqttc::{PublishOptions, QoS, ValidatedTopic};
@@ -20,7 +20,7 @@ use std::time::Duration;
 /// Kapacitor knows the last one without its `c`.
 const QOS: &[&str] = &["at-most-once", "at-least-once", "exactly-once|exactly-one"];
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "mqtt",
     config: "mqtt.HandlerConfig",
     about: "Publishes the event's message to an MQTT broker.",
@@ -42,7 +42,7 @@ pub(super) static KIND: Kind = Kind {
         ),
         truth("retained", &["retained"], "The broker retains the message for later subscribers."),
     ],
-    table: "mqtt",
+    section: "mqtt",
     test: &[
         ("broker-name", Target::Option("broker-name"), Start::Setting("name")),
         ("topic", Target::Option("topic"), Start::Json("\"\"")),
@@ -53,7 +53,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let name = options.text("broker-name")?;
     let topic = Text::parse("topic", &options.text("topic")?)?;
     let qos = match options.choice("qos", QOS)? {
@@ -83,11 +83,11 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
 }
 
 /// Fails if one of the brokers has settings that cannot be used.
-pub(super) fn check(services: &Services) -> Result<(), Error> {
+pub(super) fn check(services: &Services) -> Result<(), BuildError> {
     let mut enabled = services.config.mqtt.iter().filter(|section| section.enabled);
     enabled
         .try_for_each(|section| services.mqtt.get(section, &services.config).map(drop))
-        .map_err(Error::Invalid)
+        .map_err(BuildError::Invalid)
 }
 
 struct Message {
@@ -96,7 +96,7 @@ struct Message {
     publish: PublishOptions,
 }
 
-impl Handler for Message {
+impl ReceiverClient for Message {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(30), concurrency_max: 16, attempts_max: None }
     }
@@ -105,15 +105,16 @@ impl Handler for Message {
         Box::pin(async move {
             let topic = self.topic.marked(&TemplateData::new(&delivery.event))?.to_mqtt_topic();
             if topic.is_empty() {
-                return Err(DeliveryError::lasting(FAILED, "missing MQTT topic"));
+                return Err(DeliveryError::permanent(FAILED, "missing MQTT topic"));
             }
 
             if topic.contains(char::is_control) {
                 let why = format!("the topic {topic:?} has a control character, which brokers reject");
-                return Err(DeliveryError::lasting(FAILED, why));
+                return Err(DeliveryError::permanent(FAILED, why));
             }
 
-            let topic = ValidatedTopic::new(topic).map_err(|error| DeliveryError::lasting(FAILED, error))?;
+            let topic =
+                ValidatedTopic::new(topic).map_err(|error| DeliveryError::permanent(FAILED, error))?;
             self.broker.publish(topic, &delivery.event.state.message, self.publish).await
         })
     }

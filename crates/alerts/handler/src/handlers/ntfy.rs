@@ -1,10 +1,10 @@
 //! `ntfy`: a push notification, published as JSON.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::charts::{FILE_NAME, MEDIA_TYPE};
 use crate::fallback::summary;
 use crate::multipart::field_text;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status, clip};
 use http_client::Tls;
@@ -12,7 +12,7 @@ use model::Level;
 use reqwest::Url;
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "ntfy",
     config: "ntfy.HandlerConfig",
     about: "Publishes to a topic of ntfy. The level sets the priority.",
@@ -23,7 +23,7 @@ pub(super) static KIND: Kind = Kind {
         "The topic in ntfy. On a public server it serves as a password.",
     )
     .secret()],
-    table: "ntfy",
+    section: "ntfy",
     test: &[
         ("topic", Target::Option("topic"), Start::Setting("topic")),
         ("message", Target::Message, Start::Json("\"test ntfy message\"")),
@@ -36,12 +36,12 @@ pub(super) static KIND: Kind = Kind {
 const MESSAGE_BYTES_MAX: usize = 4095;
 const TITLE_CHARS_MAX: usize = 250;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.ntfy.clone();
     let topic = options.text_or("topic", &section.topic)?;
     let links = services.links();
     Web {
-        table: "ntfy",
+        section: "ntfy",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.token.clone(), topic.clone()],

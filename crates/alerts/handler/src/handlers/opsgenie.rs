@@ -1,15 +1,15 @@
 //! `opsgenie`: an alert, by version 1 of OpsGenie's API.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{Options, strings};
+use crate::options::{CheckedOptions, strings};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, data, short_id, without_empty};
 use http_client::Tls;
 use model::Level;
 use serde_json::json;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "opsgenie",
     config: "opsgenie.HandlerConfig",
     about: "Sends alerts to OpsGenie, version 1 of its API. A recovery adds a note. That API was shut down in 2018: use `opsgenie2`.",
@@ -18,7 +18,7 @@ pub(super) static KIND: Kind = Kind {
         strings("teams-list", &["teams"], "Teams to notify."),
         strings("recipients-list", &["recipients"], "Recipients to notify."),
     ],
-    table: "opsgenie",
+    section: "opsgenie",
     test: &[
         ("teams", Target::Option("teams-list"), Start::Setting("teams")),
         ("recipients", Target::Option("recipients-list"), Start::Setting("recipients")),
@@ -31,14 +31,14 @@ pub(super) static KIND: Kind = Kind {
 
 const ALIAS_CHARS_MAX: usize = 512;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.opsgenie.clone();
     let teams = options.strings_or("teams-list", &section.teams)?;
     let recipients = options.strings_or("recipients-list", &section.recipients)?;
     let links = services.links();
 
     Web {
-        table: "opsgenie",
+        section: "opsgenie",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.api_key.clone()],

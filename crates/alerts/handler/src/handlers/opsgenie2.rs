@@ -1,9 +1,9 @@
 //! `opsgenie2`: an alert, by version 2 of OpsGenie's API. The alias is made of the event's id and recognises repeats.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
 use crate::links::FIELD;
-use crate::options::{Options, strings, switch, text};
+use crate::options::{CheckedOptions, strings, switch, text};
 use crate::service_test::{Start, Target};
 use crate::services::opsgenie::{
     Alert, Api, DESCRIPTION_CHARS_MAX, MESSAGE_CHARS_MAX, NOTE_CHARS_MAX, Remark, Responder, alias, bounded,
@@ -14,7 +14,7 @@ use http_client::Tls;
 use model::{Event, Level};
 use serde_json::{Map, Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "opsgenie2",
     config: "opsgenie2.HandlerConfig",
     about: "Opens alerts in OpsGenie, version 2 of its API. A recovery closes the alert. A 202 means that the request \
@@ -31,7 +31,7 @@ pub(super) static KIND: Kind = Kind {
         ),
         switch("details", &["details"], "Use the event's details as the description, instead of its data."),
     ],
-    table: "opsgenie2",
+    section: "opsgenie2",
     test: &[
         ("teams", Target::Option("teams-list"), Start::Setting("teams")),
         ("recipients", Target::Option("recipients-list"), Start::Setting("recipients")),
@@ -46,7 +46,7 @@ pub(super) static KIND: Kind = Kind {
 /// For all names and values together.
 const DETAILS_CHARS_MAX: usize = 8000;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.opsgenie2.clone();
     let teams = options.strings_or("teams-list", &section.teams)?;
     let recipients = options.strings_or("recipients-list", &section.recipients)?;
@@ -66,7 +66,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "opsgenie2",
+        section: "opsgenie2",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.api_key.clone()],

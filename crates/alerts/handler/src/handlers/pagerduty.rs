@@ -1,21 +1,21 @@
 //! `pagerduty`: an incident, by version 1 of PagerDuty's events.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::pagerduty::{Action, Event, KEY_CHARS_MAX, Payload, TEXT_CHARS_MAX, Version, rules};
 use crate::web::{Web, by_status, clip, short_id};
 use http_client::Tls;
 use model::Level;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "pagerduty",
     config: "pagerduty.HandlerConfig",
     about: "Opens and resolves incidents in PagerDuty, with Events API v1. INFO events are not sent.",
     method: Some(Method { name: "pagerDuty", go: "PagerDutyHandler", ..Method::PLAIN }),
     options: &[text("service-key", &["serviceKey"], "PagerDuty service key.").secret()],
-    table: "pagerduty",
+    section: "pagerduty",
     test: &[
         ("incident-key", Target::Id, Start::Json("\"testIncidentKey\"")),
         ("description", Target::Message, Start::Json("\"test pagerduty message\"")),
@@ -28,14 +28,14 @@ pub(super) static KIND: Kind = Kind {
 /// An event may have 512 KB, and a character takes up to six bytes in JSON.
 const DETAILS_CHARS_MAX: usize = 80_000;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.pagerduty.clone();
     let service_key = options.text_or("service-key", &section.service_key)?;
     let member_url = services.url.clone();
     let links = services.links();
 
     Web {
-        table: "pagerduty",
+        section: "pagerduty",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![service_key.clone()],

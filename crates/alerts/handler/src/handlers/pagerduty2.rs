@@ -1,22 +1,22 @@
 //! `pagerduty2`: an incident, by version 2 of PagerDuty's events. The event's id is the key that recognises repeats.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::{last_point, summary};
-use crate::options::{Options, objects, push, text};
+use crate::options::{CheckedOptions, objects, push, text};
 use crate::service_test::{Start, Target};
 use crate::services::pagerduty::{
     Action, DETAILS_BYTES_MAX, Event, KEY_CHARS_MAX, Link, Payload, TEXT_CHARS_MAX, Version, rules, severity,
 };
 use crate::template_data::{TemplateData, Text};
 use crate::web::{Web, by_status, clip, data, rows, short_id, time};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use http_client::Tls;
 use model::Level;
-use pipeline::args::{Args, Refused};
+use pipeline::args::{Args, ArgumentError};
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "pagerduty2",
     config: "pagerduty2.HandlerConfig",
     about: "Opens and resolves incidents in PagerDuty, with Events API v2.",
@@ -38,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
         )
         .template(),
     ],
-    table: "pagerduty2",
+    section: "pagerduty2",
     test: &[
         ("alert_id", Target::Id, Start::Json("\"testAlertID\"")),
         ("description", Target::Message, Start::Json("\"test pagerduty2 message\"")),
@@ -62,14 +62,14 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     let href = a.get::<String>(0)?;
     let labels = a.rest::<String>(1)?;
     push(links, [json!({ "href": href, "text": labels.into_iter().next().unwrap_or_default() })]);
     Ok(())
 }
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.pagerduty2.clone();
     let routing_key = options.text_or("routing-key", &section.routing_key)?;
     let member_url = services.url.clone();
@@ -78,10 +78,10 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
         let text = if text.is_empty() { &href } else { &text };
         Ok((Text::parse("href", &href)?, Text::parse("text", text)?))
     });
-    let links: Vec<(Text, Text)> = links.collect::<Result<_, Error>>()?;
+    let links: Vec<(Text, Text)> = links.collect::<Result<_, BuildError>>()?;
 
     Web {
-        table: "pagerduty2",
+        section: "pagerduty2",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![routing_key.clone()],

@@ -1,12 +1,12 @@
 //! `post`: sends the event as JSON in an HTTP POST.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::destination::Destination;
-use crate::options::{Options, duration, map, switch, text};
+use crate::options::{CheckedOptions, duration, map, switch, text};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::view::EventView;
-use crate::{DeliveryError, Endpoint, Error, http};
+use crate::{BuildError, DeliveryError, Endpoint, http};
 use alert_types::Delivery;
 use reqwest::Client;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use template::Template;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "post",
     config: "httppost.HandlerConfig",
     about: "Sends the event as JSON in an HTTP POST.",
@@ -37,7 +37,7 @@ pub(super) static KIND: Kind = Kind {
         duration("timeout", &["timeout"], "Timeout of each attempt; 30 s by default."),
         switch("skip-ssl-verification", &["skipSSLVerification"], "Accept any certificate. Insecure."),
     ],
-    table: "httppost",
+    section: "httppost",
     test: &[
         ("endpoint", Target::Option("endpoint"), Start::Json("\"example\"")),
         ("url", Target::Option("url"), Start::Json("\"http://localhost:3000/\"")),
@@ -66,7 +66,7 @@ fn check(options: &Map<String, Value>) -> Result<(), String> {
 const TIMEOUT: Duration = Duration::from_secs(30);
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let name = options.text("endpoint")?;
     let endpoint = match services.endpoints.get(&name) {
         Some(endpoint) => endpoint.clone(),
@@ -79,7 +79,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
         } else {
             format!(": the configuration has no [[httppost]] with endpoint = {name:?}")
         };
-        return Err(Error::Invalid(format!(
+        return Err(BuildError::Invalid(format!(
             "An appropriately formatted url must be specified if an endpoint is not specified{hint}"
         )));
     }
@@ -106,15 +106,17 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     }))
 }
 
-fn parse(source: &str) -> Result<Template, Error> {
+fn parse(source: &str) -> Result<Template, BuildError> {
     Template::text_with_json(source, "body")
-        .map_err(|error| Error::Invalid(format!("failed to parse template: {error}")))
+        .map_err(|error| BuildError::Invalid(format!("failed to parse template: {error}")))
 }
 
-fn put_headers(headers: &mut HeaderMap, given: &BTreeMap<String, String>) -> Result<(), Error> {
+fn put_headers(headers: &mut HeaderMap, given: &BTreeMap<String, String>) -> Result<(), BuildError> {
     for (name, value) in given {
         let wrong = || {
-            Error::Invalid(format!("invalid header {name:?} of handler kind post: check its name and value"))
+            BuildError::Invalid(format!(
+                "invalid header {name:?} of handler kind post: check its name and value"
+            ))
         };
         let name = HeaderName::from_bytes(name.as_bytes()).map_err(|_| wrong())?;
         headers.insert(name, HeaderValue::from_bytes(value.as_bytes()).map_err(|_| wrong())?);
@@ -133,7 +135,7 @@ struct Post {
     timeout: Duration,
 }
 
-impl Handler for Post {
+impl ReceiverClient for Post {
     fn limits(&self) -> Limits {
         Limits { timeout: self.timeout, concurrency_max: 8, attempts_max: None }
     }
@@ -173,7 +175,7 @@ impl Post {
             .url
             .render_marked(&view)
             .map(|url| url.to_url())
-            .map_err(|error| DeliveryError::lasting("failed to execute url template", error))?;
+            .map_err(|error| DeliveryError::permanent("failed to execute url template", error))?;
 
         let Some(template) = &self.body else {
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -185,7 +187,7 @@ impl Post {
         let mut body = String::new();
         template
             .render(&view, &mut body)
-            .map_err(|error| DeliveryError::lasting("failed to execute alert template", error))?;
+            .map_err(|error| DeliveryError::permanent("failed to execute alert template", error))?;
         Ok((url, body.into_bytes()))
     }
 }

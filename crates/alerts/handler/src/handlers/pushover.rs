@@ -1,17 +1,17 @@
 //! `pushover`: a notification on phones and desktops.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
 use crate::links::LABEL;
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::pushover::{MESSAGE_CHARS_MAX, Message, rules};
 use crate::web::{Web, by_status};
 use http_client::Tls;
 use model::Level;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "pushover",
     config: "pushover.HandlerConfig",
     about: "Sends a notification through Pushover.",
@@ -24,7 +24,7 @@ pub(super) static KIND: Kind = Kind {
         text("sound", &["sound"], "One of Pushover's sounds."),
         text("user-key", &["userKey"], "Key of the user or the group.").secret(),
     ],
-    table: "pushover",
+    section: "pushover",
     test: &[
         ("user-key", Target::Option("user-key"), Start::Setting("user-key")),
         ("message", Target::Message, Start::Json("\"test pushover message\"")),
@@ -38,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.pushover.clone();
     let user = options.text_or("user-key", &section.user_key)?;
     let given = Message {
@@ -54,7 +54,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
 
     let links = services.links();
     Web {
-        table: "pushover",
+        section: "pushover",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.token.clone(), user.clone()],

@@ -1,13 +1,13 @@
 //! `sensu`: a check result for the socket of a Sensu client, or for the API of a Sensu Go agent.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::error::os_text;
 use crate::links::{FIELD, Links};
-use crate::options::{Options, strings, text, values};
+use crate::options::{CheckedOptions, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, Request, Web, below, by_status, disabled, without_empty};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use alert_types::Delivery;
 use http_client::Tls;
 use http_client::reachability::connect_tcp;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "sensu",
     config: "sensu.HandlerConfig",
     about: "Sends a check result to the socket of a Sensu client. Sensu Go has deprecated the socket: set `addr` to the \
@@ -28,7 +28,7 @@ pub(super) static KIND: Kind = Kind {
         strings("handlers", &["handlers"], "Handlers in Sensu."),
         values("metadata", &["metadata"], "Additional fields of the result."),
     ],
-    table: "sensu",
+    section: "sensu",
     test: &[
         ("name", Target::Id, Start::Json("\"testName\"")),
         ("source", Target::Option("source"), Start::Json("\"Kapacitor\"")),
@@ -42,7 +42,7 @@ pub(super) static KIND: Kind = Kind {
 
 const RESPONSE_BYTES_MAX: u64 = 1024;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.sensu;
     let source = Text::parse("source", &options.text_or("source", &section.source)?)?;
     let handlers = options.strings_or("handlers", &section.handlers)?;
@@ -58,7 +58,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     }
 
     Web {
-        table: "sensu",
+        section: "sensu",
         enabled: true,
         tls: Tls::default(),
         secrets: Vec::new(),
@@ -79,7 +79,7 @@ struct Sensu {
     links: Links,
 }
 
-impl Handler for Sensu {
+impl ReceiverClient for Sensu {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
@@ -94,9 +94,9 @@ impl Handler for Sensu {
             match response.trim() {
                 "ok" => Ok(()),
                 // The result may have been accepted, so neither a retry nor the fallback follows.
-                "" => Err(DeliveryError::lasting(FAILED, "sensu socket error: closed without a response")),
-                response => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {response}"))
-                    .caused_by(Cause::Content)),
+                "" => Err(DeliveryError::permanent(FAILED, "sensu socket error: closed without a response")),
+                response => Err(DeliveryError::permanent(FAILED, format!("sensu socket error: {response}"))
+                    .caused_by(FailureCause::Content)),
             }
         })
     }

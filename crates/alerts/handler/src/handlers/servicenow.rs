@@ -1,8 +1,8 @@
 //! `servicenow`: an event for ServiceNow's event management. The message key recognises repeated ones.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{Options, text, values};
+use crate::options::{CheckedOptions, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
@@ -11,7 +11,7 @@ use http_client::Tls;
 use model::Level;
 use serde_json::{Map, Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "servicenow",
     config: "servicenow.HandlerConfig",
     about: "Sends an event to ServiceNow. A recovery closes the alert.",
@@ -34,7 +34,7 @@ pub(super) static KIND: Kind = Kind {
         values("additional_info", &["additionalInfo"], "Additional information; strings are templates.")
             .template(),
     ],
-    table: "servicenow",
+    section: "servicenow",
     test: &[
         ("alert_id", Target::Id, Start::Json("\"1001\"")),
         ("message", Target::Message, Start::Json("\"test servicenow message\"")),
@@ -54,7 +54,7 @@ const CHARS_MAX: usize = 100;
 const KEY_CHARS_MAX: usize = 1024;
 const DESCRIPTION_CHARS_MAX: usize = 4000;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.servicenow;
     let url = options.text_or("url", &section.url)?;
     let username = options.text_or("username", &section.username)?;
@@ -73,7 +73,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let information = Values::parse(options.values("additional_info")?)?;
     let links = services.links();
     Web {
-        table: "servicenow",
+        section: "servicenow",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],

@@ -1,9 +1,9 @@
 //! `slack`: a message with an attachment in the colour of the level, by an incoming webhook or `chat.postMessage`.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::DeliveryError;
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::slack::{Attachment, CHARS_MAX, Field, Message, Refusal, refusal, rules};
 use crate::settings::chosen;
@@ -12,7 +12,7 @@ use crate::web::{Web, no_workspace};
 use http_client::Tls;
 use model::Level;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "slack",
     config: "slack.HandlerConfig",
     about: "Posts to a Slack channel. Also works with Mattermost and Rocket.Chat.",
@@ -23,7 +23,7 @@ pub(super) static KIND: Kind = Kind {
         text("username", &["username"], "Name of the sender; a template.").template(),
         text("icon-emoji", &["iconEmoji"], "Emoji used as the sender's icon, such as `:fire:`; a template.").template(),
     ],
-    table: "slack",
+    section: "slack",
     test: &[
         ("workspace", Target::Option("workspace"), Start::Setting("workspace")),
         ("channel", Target::Option("channel"), Start::Setting("channel")),
@@ -37,7 +37,7 @@ pub(super) static KIND: Kind = Kind {
 
 const TITLE_CHARS_MAX: usize = 200;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let workspace = options.text("workspace")?;
     let Some(section) =
         chosen(&services.config.slack, &workspace, |section| (section.workspace.as_str(), section.default))
@@ -61,7 +61,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "slack",
+        section: "slack",
         enabled: section.enabled,
         tls: Tls {
             ca: section.ssl_ca,

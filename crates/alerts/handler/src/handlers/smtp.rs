@@ -1,13 +1,13 @@
 //! `smtp`: the event's message and details as an e-mail.
 
-use super::{BuildResult, Kind, Method, Retry, Services};
+use super::{BuildResult, HandlerKind, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::fallback::summary;
 use crate::links::LABEL;
 use crate::mail::addresses::{split, split_rendered};
 use crate::markup::text_to_html;
 use crate::message::has_no_task;
-use crate::options::{Options, append, strings};
+use crate::options::{CheckedOptions, append, strings};
 use crate::service_test::{Start, Target};
 use crate::services::email::{self, Mail};
 use crate::template_data::{TemplateData, Text};
@@ -15,7 +15,7 @@ use crate::web::disabled;
 use alert_types::Delivery;
 use model::{Event, Value};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "smtp",
     config: "smtp.HandlerConfig",
     about: "Sends an e-mail: the message is its subject, the details are its HTML body. A recipient that the server defers is retried separately, until the alert's next event.",
@@ -29,7 +29,7 @@ pub(super) static KIND: Kind = Kind {
         strings("to", &["to"], "Recipients; defaults to those in the configuration. Each string may list several, separated by `,` or `;`.").set_by(append),
         strings("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append).template(),
     ],
-    table: "smtp",
+    section: "smtp",
     test: &[
         ("to", Target::Option("to"), Start::Setting("to")),
         ("subject", Target::Message, Start::Json("\"test subject\"")),
@@ -38,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.smtp.clone();
     let to = options.strings("to")?;
     let templates = Text::parse_all("to", &options.strings("to-field")?)?;

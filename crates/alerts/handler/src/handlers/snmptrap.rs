@@ -2,22 +2,22 @@
 
 mod ber;
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::error::os_text;
-use crate::options::{Options, objects, push, text};
+use crate::options::{CheckedOptions, objects, push, text};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, disabled};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use ber::{Oid, Value};
-use pipeline::args::{Args, Refused};
+use pipeline::args::{Args, ArgumentError};
 use serde_json::{Map, Value as Json, json};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UdpSocket;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "snmptrap",
     config: "snmptrap.HandlerConfig",
     about: "Sends an SNMP trap, version 2c. Traps are not acknowledged, so a lost trap is not retried.",
@@ -39,7 +39,7 @@ pub(super) static KIND: Kind = Kind {
             "Data: OID, type and value, which is a template. Types: `c` counter, `i` integer, `n` null, `s` string, `t` time ticks.",
         ).template(),
     ],
-    table: "snmptrap",
+    section: "snmptrap",
     test: &[
         ("trap-oid", Target::Option("trap-oid"), Start::Json("\"1.1.1.1\"")),
         (
@@ -51,7 +51,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn add_data(list: &mut Json, a: &Args<'_>) -> Result<(), Refused> {
+fn add_data(list: &mut Json, a: &Args<'_>) -> Result<(), ArgumentError> {
     a.exactly(3)?;
     let oid = a.get::<String>(0)?;
     let kind = a.get::<String>(1)?;
@@ -81,20 +81,20 @@ fn validate(options: &Map<String, Json>) -> Result<(), String> {
     Ok(())
 }
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.snmptrap;
     if !section.enabled {
         return disabled("snmptrap");
     }
 
     let oid = |text: &str| {
-        Oid::parse(text).ok_or_else(|| Error::Invalid(format!("invalid Oid {}", tick::quote(text))))
+        Oid::parse(text).ok_or_else(|| BuildError::Invalid(format!("invalid Oid {}", tick::quote(text))))
     };
     let trap = oid(&options.needed_text("trap-oid")?)?;
     let data = options.objects("data-list", ["oid", "type", "value"])?;
     let data =
         data.iter().map(|[name, kind, value]| Ok((oid(name)?, kind.clone(), Text::parse("data", value)?)));
-    let data = data.collect::<Result<_, Error>>()?;
+    let data = data.collect::<Result<_, BuildError>>()?;
     Ok(Arc::new(Trap { address: section.addr.clone(), community: section.community.clone(), trap, data }))
 }
 
@@ -106,7 +106,7 @@ struct Trap {
     data: Vec<(Oid, String, Text)>,
 }
 
-impl Handler for Trap {
+impl ReceiverClient for Trap {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
@@ -128,7 +128,7 @@ impl Trap {
         for (oid, kind, value) in &self.data {
             let text = value.render(&context)?;
             let value = Value::parse(kind, &text).ok_or_else(|| {
-                DeliveryError::lasting(FAILED, format!("{text:?} is not a value of the SNMP type {kind:?}"))
+                DeliveryError::permanent(FAILED, format!("{text:?} is not a value of the SNMP type {kind:?}"))
             })?;
             values.push((oid, value));
         }

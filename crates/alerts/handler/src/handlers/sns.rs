@@ -1,10 +1,10 @@
 //! `sns`: a message to a topic, an endpoint or a phone number in Amazon SNS.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::fallback::summary;
 use crate::links::Links;
 use crate::markup::Markup;
-use crate::options::{Options, map, text};
+use crate::options::{CheckedOptions, map, text};
 use crate::service_test::{Start, Target};
 use crate::services::sns::{self, Publication};
 use crate::web::{LIMITS, disabled};
@@ -13,7 +13,7 @@ use aws::{Aws, Settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "sns",
     config: "sns.HandlerConfig",
     about: "Publishes to Amazon SNS. Without keys in the configuration, it finds credentials as the AWS tools do.",
@@ -27,7 +27,7 @@ pub(super) static KIND: Kind = Kind {
         text("subject", &["subject"], "Subject of e-mails; the level and the alert's ID if empty."),
         map("attributes", &["attribute"], "Message attributes, beside `level`."),
     ],
-    table: "sns",
+    section: "sns",
     test: &[
         ("target", Target::Option("target"), Start::Setting("target")),
         ("message", Target::Message, Start::Json("\"test sns message\"")),
@@ -36,7 +36,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.sns.clone();
     let target = options.text_or("target", &section.target)?;
     let subject = options.text("subject")?;
@@ -64,7 +64,7 @@ struct Sns {
     links: Links,
 }
 
-impl Handler for Sns {
+impl ReceiverClient for Sns {
     fn limits(&self) -> Limits {
         LIMITS
     }

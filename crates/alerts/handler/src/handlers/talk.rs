@@ -1,19 +1,19 @@
 //! `talk`: a message in Talk (Jianliao), by a webhook.
 
-use super::{BuildResult, Kind, Method, Services};
-use crate::options::Options;
+use super::{BuildResult, HandlerKind, Method, Services};
+use crate::options::CheckedOptions;
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status};
 use http_client::Tls;
 use serde_json::json;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "talk",
     config: "talk.HandlerConfig",
     about: "Posts to Talk (Jianliao).",
     method: Some(Method { name: "talk", go: "TalkHandler", ..Method::PLAIN }),
     options: &[],
-    table: "talk",
+    section: "talk",
     test: &[
         ("title", Target::Id, Start::Json("\"testTitle\"")),
         ("text", Target::Message, Start::Json("\"test talk text\"")),
@@ -21,10 +21,10 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(_: &Options<'_>, services: &Services) -> BuildResult {
+fn build(_: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.talk.clone();
     Web {
-        table: "talk",
+        section: "talk",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.url.clone()],

@@ -1,16 +1,16 @@
 //! `tcp`: sends the event as JSON over a new connection.
 
-use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use alert_types::Delivery;
 use http_client::reachability::connect_tcp;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "tcp",
     config: "alert.TCPHandlerConfig",
     about: "Sends the event as JSON over a TCP connection.",
@@ -21,12 +21,12 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[text("address", &["address"], "Host and port.")],
-    table: "",
+    section: "",
     test: &[],
     build,
 };
 
-fn build(options: &Options<'_>, _: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, _: &Services) -> BuildResult {
     Ok(Arc::new(Tcp { address: options.needed_text("address")? }))
 }
 
@@ -34,7 +34,7 @@ struct Tcp {
     address: String,
 }
 
-impl Handler for Tcp {
+impl ReceiverClient for Tcp {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }

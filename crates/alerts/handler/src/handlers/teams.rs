@@ -1,19 +1,19 @@
 //! `teams`: a card in a channel of Microsoft Teams.
 
-use super::{BuildResult, Kind, Method, Services};
-use crate::Error;
+use super::{BuildResult, HandlerKind, Method, Services};
+use crate::BuildError;
 use crate::links::LABEL;
 use crate::markup::Markup;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::teams::{Card, escaped, paragraphs};
 use crate::web::{Request, Web, by_status};
 use http_client::Tls;
 use model::{EventState, Level};
 use serde_json::{Value, json};
-use template::{Marked, Origin};
+use template::{MarkedText, Origin};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "teams",
     config: "teams.HandlerConfig",
     about: "Posts a card to a channel of Microsoft Teams. A Workflows webhook responds with 202 before its flow runs, so later \
@@ -23,7 +23,7 @@ pub(super) static KIND: Kind = Kind {
         text("channel-url", &["channelURL"], "Webhook of the channel.").secret(),
         text("card", &["card"], "`adaptive` or `message`. If empty, `adaptive` for Workflows URLs."),
     ],
-    table: "teams",
+    section: "teams",
     test: &[
         ("channel_url", Target::Option("channel-url"), Start::Setting("channel-url")),
         ("alert_topic", Target::Nothing, Start::Json("\"test kapacitor alert topic\"")),
@@ -36,7 +36,7 @@ pub(super) static KIND: Kind = Kind {
 
 const SUMMARY_CHARS_MAX: usize = 70;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = &services.config.teams;
     let url = options.text_or("channel-url", &section.channel_url)?;
     let is_adaptive = match options.text("card")?.as_str() {
@@ -44,7 +44,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
         "" => url.contains("/workflows/"),
         "message" => false,
         other => {
-            return Err(Error::Invalid(format!(
+            return Err(BuildError::Invalid(format!(
                 "card {other:?} is not valid: use \"adaptive\" or \"message\""
             )));
         }
@@ -53,7 +53,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let messages = services.messages.clone();
     let links = services.links();
     Web {
-        table: "teams",
+        section: "teams",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![url.clone()],
@@ -77,8 +77,8 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     .build(services)
 }
 
-fn title(level: Level, id: &Marked) -> Marked {
-    let mut title = Marked::new(Origin::Author, &format!("{}: [", level.name()));
+fn title(level: Level, id: &MarkedText) -> MarkedText {
+    let mut title = MarkedText::new(Origin::Author, &format!("{}: [", level.name()));
     for (origin, text) in id.parts() {
         title.push(origin, text);
     }
@@ -87,7 +87,7 @@ fn title(level: Level, id: &Marked) -> Marked {
 }
 
 /// Teams formats only the `text` of such a card.
-fn message_card(state: &EventState, title: &Marked, message: &Marked, page: Option<String>) -> Value {
+fn message_card(state: &EventState, title: &MarkedText, message: &MarkedText, page: Option<String>) -> Value {
     let summary = format!("{} - {}", title.text(), state.message);
     let color = match state.level {
         Level::Critical => "CC4A31",

@@ -1,15 +1,15 @@
 //! `telegram`: a message by the bot API.
 
-use super::{BuildResult, Kind, Method, Services};
-use crate::Error;
+use super::{BuildResult, HandlerKind, Method, Services};
+use crate::BuildError;
 use crate::markup::Markup;
-use crate::options::{Options, id, int, switch, text};
+use crate::options::{CheckedOptions, id, int, switch, text};
 use crate::service_test::{Start, Target};
 use crate::services::telegram::{self, CHARS_MAX, Message};
 use crate::web::{Web, by_status};
 use http_client::Tls;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "telegram",
     config: "telegram.HandlerConfig",
     about: "Posts to a Telegram chat.",
@@ -21,7 +21,7 @@ pub(super) static KIND: Kind = Kind {
         switch("disable-web-page-preview", &["disableWebPagePreview"], "Disable link previews."),
         switch("disable-notification", &["disableNotification"], "Send the message silently."),
     ],
-    table: "telegram",
+    section: "telegram",
     test: &[
         ("chat-id", Target::Option("chat-id"), Start::Setting("chat-id")),
         ("parse-mode", Target::Option("parse-mode"), Start::Setting("parse-mode")),
@@ -40,13 +40,13 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.telegram.clone();
     let chat = options.id_or("chat-id", &section.chat_id)?;
     let thread = Some(options.int("thread-id")?).filter(|id| *id != 0);
     let parse_mode = options.text_or("parse-mode", &section.parse_mode)?;
     let markup = telegram::markup(&parse_mode).ok_or_else(|| {
-        Error::Invalid(format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'"))
+        BuildError::Invalid(format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'"))
     })?;
     let messages = services.messages.clone();
     let links = services.links();
@@ -54,7 +54,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let silent = options.flag("disable-notification")? || section.disable_notification;
 
     Web {
-        table: "telegram",
+        section: "telegram",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.token.clone()],

@@ -1,21 +1,21 @@
 //! `victorops`: an incident in VictorOps, now Splunk On-Call.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{Options, text};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::victorops::{ID_CHARS_MAX, MESSAGE_CHARS_MAX, Message, message_type, refusal};
 use crate::web::{Web, clip, data, seconds, short_id};
 use http_client::Tls;
 use serde_json::Map;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "victorops",
     config: "victorops.HandlerConfig",
     about: "Opens and resolves incidents in VictorOps (Splunk On-Call).",
     method: Some(Method { name: "victorOps", go: "VictorOpsHandler", ..Method::PLAIN }),
     options: &[text("routing-key", &["routingKey"], "Routing key, which selects who is notified.")],
-    table: "victorops",
+    section: "victorops",
     test: &[
         ("routingKey", Target::Option("routing-key"), Start::Setting("routing-key")),
         ("messageType", Target::Level, Start::Json("\"CRITICAL\"")),
@@ -25,12 +25,12 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.victorops.clone();
     let routing_key = options.text_or("routing-key", &section.routing_key)?;
     let links = services.links();
     Web {
-        table: "victorops",
+        section: "victorops",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.api_key.clone()],

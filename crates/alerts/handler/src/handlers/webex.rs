@@ -1,19 +1,19 @@
 //! `webex`: a message from a bot to a room in Webex.
 
-use super::{BuildResult, Kind, Method, Services};
-use crate::options::{Options, text};
+use super::{BuildResult, HandlerKind, Method, Services};
+use crate::options::{CheckedOptions, text};
 use crate::service_test::{Start, Target};
 use crate::services::webex::{MESSAGE_BYTES_MAX, Message, escaped, markup};
 use crate::web::{Web, by_status};
 use http_client::Tls;
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "webex",
     config: "webex.HandlerConfig",
     about: "Posts to a Webex room of which the bot is a member.",
     method: Some(Method { name: "webex", go: "WebexHandler", ..Method::PLAIN }),
     options: &[text("room-id", &["roomId"], "Id of the room.")],
-    table: "webex",
+    section: "webex",
     test: &[
         ("room-id", Target::Option("room-id"), Start::Setting("room-id")),
         ("message", Target::Message, Start::Json("\"test webex message\"")),
@@ -22,14 +22,14 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.webex.clone();
     let room = options.text_or("room-id", &section.room_id)?;
     let messages = services.messages.clone();
     let links = services.links();
 
     Web {
-        table: "webex",
+        section: "webex",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![section.token.clone()],

@@ -1,9 +1,9 @@
 //! `zenoss`: an event for the router of a Zenoss server.
 
-use super::{BuildResult, Kind, Method, Services};
+use super::{BuildResult, HandlerKind, Method, Services};
 use crate::DeliveryError;
 use crate::links::FIELD;
-use crate::options::{Options, int, text, values};
+use crate::options::{CheckedOptions, int, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
@@ -13,7 +13,7 @@ use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
 
-pub(super) static KIND: Kind = Kind {
+pub(super) static KIND: HandlerKind = HandlerKind {
     name: "zenoss",
     config: "zenoss.HandlerConfig",
     about: "Sends an event to Zenoss.",
@@ -38,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
         values("customField", &["customField"], "Additional fields; strings are templates, and may be JSON.")
             .template(),
     ],
-    table: "zenoss",
+    section: "zenoss",
     test: &[
         ("alert_id", Target::Id, Start::Json("\"1001\"")),
         ("level", Target::Level, Start::Json("\"CRITICAL\"")),
@@ -61,7 +61,7 @@ pub(super) static KIND: Kind = Kind {
 const SUMMARY_CHARS_MAX: usize = 256;
 const MESSAGE_CHARS_MAX: usize = 4096;
 
-fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.zenoss.clone();
     let url = options.text_or("url", &section.url)?;
     let username = options.text_or("username", &section.username)?;
@@ -88,7 +88,7 @@ fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let links = services.links();
 
     Web {
-        table: "zenoss",
+        section: "zenoss",
         enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
@@ -155,6 +155,6 @@ fn refusal(response: &Value) -> Option<DeliveryError> {
     let failed = result.get("success") == Some(&Value::Bool(false));
     failed.then(|| {
         let why = result.get("msg").and_then(Value::as_str).unwrap_or("Zenoss did not accept the event");
-        DeliveryError::lasting(FAILED, why)
+        DeliveryError::permanent(FAILED, why)
     })
 }

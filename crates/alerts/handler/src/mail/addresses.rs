@@ -1,6 +1,6 @@
 //! Splits lists of addresses as people type them into a mail program.
 
-use template::{Marked, Origin};
+use template::{MarkedText, Origin};
 
 const SEPARATORS: [char; 3] = [',', ';', '\n'];
 
@@ -35,7 +35,7 @@ pub(crate) fn split(list: &str) -> Vec<String> {
 
 /// Like [`split`], but a value that is only a part of an address, as in `{{ .Tags.user }}@example.com`, adds no
 /// recipients.
-pub(crate) fn split_rendered(list: &Marked) -> Vec<String> {
+pub(crate) fn split_rendered(list: &MarkedText) -> Vec<String> {
     let separates = |c: char| SEPARATORS.contains(&c) || c.is_whitespace();
     let is_partial = |pair: &[(Origin, &str)]| {
         pair[0].0 != Origin::Author
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn a_part_of_an_address_adds_no_recipient() {
-        let mut list = Marked::new(Origin::Value, "a@other, b");
+        let mut list = MarkedText::new(Origin::Value, "a@other, b");
         assert_eq!(split_rendered(&list), ["a@other", "b"]);
         list.push(Origin::Author, "@x");
         assert_eq!(split_rendered(&list), ["a@other, b@x"]);

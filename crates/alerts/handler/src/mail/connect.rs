@@ -4,7 +4,7 @@ use super::{Security, Server, code, failed};
 use crate::http::Clients;
 use crate::oauth::Tokens;
 use crate::web::FAILED;
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
@@ -33,7 +33,7 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub fn new(server: Server, clients: &Clients) -> Result<Connector, Error> {
+    pub fn new(server: Server, clients: &Clients) -> Result<Connector, BuildError> {
         let grant = server.oauth.clone();
         let tokens = if grant.url.is_empty() { None } else { Some(Tokens::new(grant, clients.get(false)?)) };
         Ok(Connector { hello: hello(&server.hello, &server.hostname), server, tls: OnceLock::new(), tokens })

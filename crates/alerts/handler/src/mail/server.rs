@@ -1,6 +1,6 @@
 //! The settings of a mail server.
 
-use crate::Error;
+use crate::BuildError;
 use crate::oauth::{Grant, MARGIN};
 use config::Config;
 use http_client::{Tls, Versions};
@@ -40,10 +40,10 @@ impl Server {
     pub const IMPLICIT_TLS_PORT: u16 = 465;
 
     /// The server in `[smtp]`.
-    pub fn configured(config: &Config) -> Result<Server, Error> {
+    pub fn configured(config: &Config) -> Result<Server, BuildError> {
         let settings = config.smtp.clone();
         let port = u16::try_from(settings.port)
-            .map_err(|_| Error::Invalid(format!("invalid port {} in [smtp]", settings.port)))?;
+            .map_err(|_| BuildError::Invalid(format!("invalid port {} in [smtp]", settings.port)))?;
         let is_local = ["localhost", "127.0.0.1", "::1"].contains(&settings.host.as_str());
 
         let security = match settings.tls.as_str() {

@@ -2,7 +2,7 @@
 
 use super::OptionKind;
 use crate::secrets;
-use pipeline::args::{self, Args, Refused};
+use pipeline::args::{self, Args, ArgumentError};
 use pipeline::nodes::alert::handlers::{Setter, field, flag};
 use serde_json::{Value, json};
 
@@ -80,7 +80,7 @@ pub(crate) const fn id(name: &'static str, properties: Names, about: &'static st
 
 /// In a script, the arguments of the last call count.
 pub(crate) const fn strings(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
-    OptionDef::new(name, OptionKind::Texts, properties, replace, about)
+    OptionDef::new(name, OptionKind::Strings, properties, replace, about)
 }
 
 /// In a script, a property without arguments enables it.
@@ -135,13 +135,13 @@ pub(crate) const fn objects(
     OptionDef::new(name, OptionKind::Objects(fields), properties, set, about)
 }
 
-fn replace(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+fn replace(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     *option = a.rest::<String>(0)?.into();
     Ok(())
 }
 
 /// Adds the arguments to the list.
-pub(crate) fn append(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+pub(crate) fn append(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     push(option, a.rest::<String>(0)?.into_iter().map(Value::from));
     Ok(())
 }
@@ -155,7 +155,7 @@ pub(crate) fn push(option: &mut Value, items: impl IntoIterator<Item = Value>) {
     }
 }
 
-fn add_pair<T: args::Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+fn add_pair<T: args::Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     a.exactly(2)?;
     let name = a.get::<String>(0)?;
     let value = a.get::<T>(1)?;

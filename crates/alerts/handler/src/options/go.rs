@@ -15,7 +15,7 @@ pub(super) fn type_errors(name: &str, kind: OptionKind, value: &Value) -> Vec<St
         OptionKind::Choice(_) => error_if(!value.is_number() && !value.is_string(), "uint8"),
         OptionKind::Duration => error_if(!value.is_number() && !value.is_string(), "time.Duration"),
         OptionKind::Mode => error_if(!value.is_number() && !value.is_string(), "fs.FileMode"),
-        OptionKind::Texts => match value {
+        OptionKind::Strings => match value {
             Value::Array(items) => {
                 let wrong = items.iter().enumerate().filter(|(_, item)| !item.is_string() && !item.is_null());
                 wrong.map(|(at, item)| unconvertible(&format!("{name}[{at}]"), "string", item)).collect()
@@ -139,10 +139,10 @@ mod tests {
                 json!({"a": null}),
                 "'o' expected type 'time.Duration', got unconvertible type 'map[string]interface {}', value: 'map[a:<nil>]'",
             ),
-            (OptionKind::Texts, json!(["a", null]), ""),
-            (OptionKind::Texts, json!("a"), "'o': source data must be an array or slice, got string"),
+            (OptionKind::Strings, json!(["a", null]), ""),
+            (OptionKind::Strings, json!("a"), "'o': source data must be an array or slice, got string"),
             (
-                OptionKind::Texts,
+                OptionKind::Strings,
                 json!([1]),
                 "'o[0]' expected type 'string', got unconvertible type 'float64', value: '1'",
             ),

@@ -5,13 +5,13 @@ use crate::links::{LABEL, Links};
 use crate::web::FAILED;
 use crate::{DeliveryError, service_test};
 use alert_types::notification::{Occasion, Urgency};
-use alert_types::{AlertKey, Delivery};
+use alert_types::{Delivery, EventKey};
 use model::{Level, TagSet};
 use routing::templates::Data;
-use routing::{Alert, Notification};
+use routing::{Notification, RoutedAlert};
 use std::cell::OnceCell;
 use std::sync::Arc;
-use template::{Marked, Origin};
+use template::{MarkedText, Origin};
 
 /// The context that all notifications of an integration share.
 pub(super) struct IntegrationContext {
@@ -32,7 +32,7 @@ pub(super) struct Group<'a> {
 /// A notification on which templates are tried when a file is applied.
 pub(super) fn sample() -> Delivery {
     let labels = TagSet::new([("alertname", "Sample"), ("severity", "critical")]);
-    let alert = Alert {
+    let alert = RoutedAlert {
         labels: labels.clone(),
         annotations: TagSet::empty(),
         level: Level::Critical,
@@ -41,7 +41,7 @@ pub(super) fn sample() -> Delivery {
     };
 
     let key = "{}:{}".to_owned();
-    let alerts = vec![(AlertKey::default(), alert)];
+    let alerts = vec![(EventKey::default(), alert)];
     let group = Notification { receiver: "sample".into(), key, labels, alerts, ..Notification::default() };
     Delivery { group: Some(Arc::new(group)), ..service_test::sample() }
 }
@@ -92,18 +92,18 @@ impl<'a> Group<'a> {
     }
 
     /// Replaces the main text in the fallback, or if its template fails.
-    pub fn plain_message(&self) -> Marked {
+    pub fn plain_message(&self) -> MarkedText {
         let link = self.page().map(|url| format!("\n{LABEL}: {url}")).unwrap_or_default();
-        Marked::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
+        MarkedText::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
     }
 
     /// The group with one alert that stands for all, for a receiver that may have refused the size of their list.
     pub fn summarized(&self) -> Group<'a> {
         let event = &self.delivery.event;
         let labels = self.notification.common_labels();
-        let summary = Alert::new(event, labels, TagSet::new([("summary", &event.state.message)]));
+        let summary = RoutedAlert::new(event, labels, TagSet::new([("summary", &event.state.message)]));
         let notification =
-            Notification { alerts: vec![(AlertKey::default(), summary)], ..self.notification.clone() };
+            Notification { alerts: vec![(EventKey::default(), summary)], ..self.notification.clone() };
         Group { notification, data: OnceCell::new(), ..*self }
     }
 

@@ -46,7 +46,7 @@ impl Service {
                 let request = Box::new(move |delivery: &Delivery, retry: &Retry| {
                     request(&context.group(delivery, retry)?)
                 });
-                Web { table: kind, enabled: true, tls: Tls::default(), secrets, request, refusal }
+                Web { section: kind, enabled: true, tls: Tls::default(), secrets, request, refusal }
                     .connect(services, rules, transport, &url)
             }),
         }
@@ -88,7 +88,7 @@ fn headers(http: &Section<'_>) -> Vec<(String, String)> {
     let named = http.section("http_headers");
     for name in named.keys() {
         let header = named.section(name);
-        let values = ["values", "secrets"].into_iter().filter_map(|key| header.texts(key)).flatten();
+        let values = ["values", "secrets"].into_iter().filter_map(|key| header.strings(key)).flatten();
         headers.extend(values.map(|value| (name.to_owned(), value)));
     }
 
@@ -112,7 +112,7 @@ fn connection(section: &Section<'_>) -> Connection {
 fn proxy(section: &Section<'_>) -> Proxy {
     let exceptions = section.text("no_proxy").unwrap_or_default();
     let named = section.section("proxy_connect_header");
-    let values = |name| named.texts(name).into_iter().flatten().map(move |value| (name.to_owned(), value));
+    let values = |name| named.strings(name).into_iter().flatten().map(move |value| (name.to_owned(), value));
     let headers: Vec<_> = named.keys().flat_map(values).collect();
     check_headers(section, &headers);
 
@@ -179,7 +179,7 @@ fn oauth(section: &Section<'_>) -> (Grant, Connection) {
         url: section.required("token_url"),
         id: section.required("client_id"),
         secret: section.text("client_secret").unwrap_or_default(),
-        scopes: section.texts("scopes").unwrap_or_default(),
+        scopes: section.strings("scopes").unwrap_or_default(),
         parameters: parameters
             .keys()
             .filter_map(|name| Some((name.to_owned(), parameters.text(name)?)))

@@ -92,7 +92,7 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
     );
 
     let description = of_description.as_ref().unwrap_or(s).body(description, "jira.default.description");
-    let labels = s.own.texts("labels").into_iter().flatten().map(|label| s.rendered("labels", &label));
+    let labels = s.own.strings("labels").into_iter().flatten().map(|label| s.rendered("labels", &label));
     let fields = setting!(Fields {
         project: s.rendered("project", &s.own.required("project")),
         issue_type: s.rendered("issue_type", &s.own.required("issue_type")),

@@ -69,5 +69,5 @@ fn button(s: &Settings<'_>) -> Setting<Action> {
 
 fn refusal(response: &Value) -> Option<DeliveryError> {
     (response["success"] == false)
-        .then(|| DeliveryError::lasting(FAILED, error_message(response, b"no success")))
+        .then(|| DeliveryError::permanent(FAILED, error_message(response, b"no success")))
 }

@@ -2,7 +2,7 @@
 
 use super::group::Group;
 use crate::markup::Markup;
-use template::Marked;
+use template::MarkedText;
 
 /// Combines settings into one whose value is a struct. Fields that are not listed have their defaults.
 macro_rules! setting {
@@ -60,7 +60,7 @@ impl<T: 'static> Setting<Vec<T>> {
     }
 }
 
-impl Setting<Marked> {
+impl Setting<MarkedText> {
     pub fn escaped(self, markup: Markup, chars_max: usize) -> Setting<String> {
         self.map(move |text| markup.escape(&text, chars_max))
     }

@@ -8,7 +8,7 @@ use reqwest::Url;
 use routing::Section;
 use std::sync::Arc;
 use std::time::Duration;
-use template::{Error, Library, Marked, Origin, Template};
+use template::{Error, Library, MarkedText, Origin, Template};
 
 pub(super) struct Settings<'a> {
     pub own: Section<'a>,
@@ -100,9 +100,9 @@ impl<'a> Settings<'a> {
         })
     }
 
-    pub fn template(&self, key: &str, source: &str) -> Setting<Option<Marked>> {
+    pub fn template(&self, key: &str, source: &str) -> Setting<Option<MarkedText>> {
         if !source.contains("{{") {
-            return Setting::fixed(Some(Marked::new(Origin::Author, source)));
+            return Setting::fixed(Some(MarkedText::new(Origin::Author, source)));
         }
         self.compile(key, source, |template| template, |template, group| template.render_marked(group.data()))
     }
@@ -131,7 +131,7 @@ impl<'a> Settings<'a> {
     }
 
     /// Text that the fallback leaves out.
-    pub fn optional(&self, key: &str, default: &str) -> Setting<Marked> {
+    pub fn optional(&self, key: &str, default: &str) -> Setting<MarkedText> {
         self.template(key, &self.source(key, default)).map(Option::unwrap_or_default).unless_plain()
     }
 
@@ -141,7 +141,7 @@ impl<'a> Settings<'a> {
     }
 
     /// The main text, which the fallback replaces.
-    pub fn body(&self, key: &str, default: &str) -> Setting<Marked> {
+    pub fn body(&self, key: &str, default: &str) -> Setting<MarkedText> {
         let text = self.template(key, &self.source(key, default)).unless_plain();
         Setting::new(move |group| text.get(group).unwrap_or_else(|| group.plain_message()))
     }

@@ -22,7 +22,7 @@ const POSTED_MAX: usize = 10_000;
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let (url, token) = endpoint(s);
     let escaped = |key, default| s.optional(key, default).escaped(Markup::Slack, CHARS_MAX);
-    let marked = s.own.texts("mrkdwn_in").filter(|names| !names.is_empty());
+    let marked = s.own.strings("mrkdwn_in").filter(|names| !names.is_empty());
     let marked = marked.unwrap_or_else(|| ["fallback", "pretext", "text"].map(str::to_owned).into());
 
     let attachment = setting!(Attachment {

@@ -4,11 +4,11 @@ use super::Sender;
 use super::group::IntegrationContext;
 use super::setting::Setting;
 use super::settings::Settings;
-use crate::handlers::{AttemptFuture, Handler, Limits, Retry};
+use crate::handlers::{AttemptFuture, Limits, ReceiverClient, Retry};
 use crate::markup::Markup;
 use crate::services::sns::{self, Publication};
 use crate::web::{FAILED, LIMITS};
-use crate::{DeliveryError, Error};
+use crate::{BuildError, DeliveryError};
 use alert_types::Delivery;
 use aws::{Aws, Role};
 use http_client::Tls;
@@ -97,7 +97,7 @@ struct Sns {
 }
 
 impl Sns {
-    fn api(&self, target: &str, url: String) -> Result<Arc<Aws>, Error> {
+    fn api(&self, target: &str, url: String) -> Result<Arc<Aws>, BuildError> {
         let key = [sns::region(&self.account.settings.region, target)?, url];
         let mut last = self.last.lock();
         if let Some((_, api)) = last.as_ref().filter(|(known, _)| *known == key) {
@@ -126,7 +126,7 @@ impl Sns {
     }
 }
 
-impl Handler for Sns {
+impl ReceiverClient for Sns {
     fn limits(&self) -> Limits {
         LIMITS
     }

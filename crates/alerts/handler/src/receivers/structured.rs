@@ -4,10 +4,10 @@ use super::group::Group;
 use super::setting::Setting;
 use super::settings::Settings;
 use serde_json::{Map, Value};
-use template::{Marked, Origin};
+use template::{MarkedText, Origin};
 
 /// Converts a template's output to a value.
-type Convert = fn(&Marked, &Group<'_>) -> Value;
+type Convert = fn(&MarkedText, &Group<'_>) -> Value;
 
 impl Settings<'_> {
     /// The value with all of its strings rendered, including keys. A template that yields nothing, or fails, is null.
@@ -50,7 +50,7 @@ impl Settings<'_> {
 }
 
 /// The JSON that a template has written, or else its text.
-pub(super) fn typed(text: &Marked) -> Value {
+pub(super) fn typed(text: &MarkedText) -> Value {
     match as_json(text).and_then(|json| serde_json::from_str(&json).ok()) {
         None if text.text().is_empty() => Value::Null,
         None | Some(Value::String(_) | Value::Null) => text.text().into(),
@@ -61,7 +61,7 @@ pub(super) fn typed(text: &Marked) -> Value {
 }
 
 /// Escapes the values in strings. Elsewhere a value can be a number or a boolean, but adds structure only through `toJson`.
-fn as_json(text: &Marked) -> Option<String> {
+fn as_json(text: &MarkedText) -> Option<String> {
     let mut json = String::new();
     let mut is_in_string = false;
     let mut is_escaped = false;
@@ -107,7 +107,7 @@ mod tests {
             (r#"{"a": §}"#, Origin::Value, r#"1, "b": 2"#, json!(r#"{"a": 1, "b": 2}"#)),
         ] {
             let (before, after) = template.split_once('§').expect("a placeholder");
-            let mut text = Marked::new(Origin::Author, before);
+            let mut text = MarkedText::new(Origin::Author, before);
             text.push(origin, value);
             text.push(Origin::Author, after);
             assert_eq!(typed(&text), expected, "{template} {value}");

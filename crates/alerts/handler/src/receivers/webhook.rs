@@ -21,7 +21,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
         let url = url
             .get(group)
-            .ok_or_else(|| DeliveryError::lasting(FAILED, "the template of the URL yields no http URL"))?;
+            .ok_or_else(|| DeliveryError::permanent(FAILED, "the template of the URL yields no http URL"))?;
         let summary = group.is_plain().then(|| group.summarized());
         let shown = summary.as_ref().unwrap_or(group);
         if let Some(payload) = &payload {

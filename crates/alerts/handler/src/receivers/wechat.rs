@@ -6,7 +6,7 @@ use super::settings::Settings;
 use crate::markup::Markup;
 use crate::services::payload;
 use crate::web::{FAILED, Request, Rules, below, form};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -77,14 +77,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
 fn refusal(response: &Value) -> Option<DeliveryError> {
     let code = response["errcode"].as_i64().filter(|code| *code != 0)?;
-    let error = DeliveryError::lasting(
+    let error = DeliveryError::permanent(
         FAILED,
         format!("{code}: {}", response["errmsg"].as_str().unwrap_or_default()),
     );
-    let cause = if RATE_LIMITS.contains(&code) { Cause::RateLimit } else { Cause::Other };
+    let cause = if RATE_LIMITS.contains(&code) { FailureCause::RateLimit } else { FailureCause::Other };
 
     Some(DeliveryError {
-        retryable: code == BUSY || TOKEN_ERRORS.contains(&code) || cause == Cause::RateLimit,
+        retryable: code == BUSY || TOKEN_ERRORS.contains(&code) || cause == FailureCause::RateLimit,
         cause,
         ..error
     })

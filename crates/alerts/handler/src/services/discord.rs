@@ -5,7 +5,7 @@ use crate::markup::Markup;
 use crate::web::{Request, clip};
 use model::Level;
 use serde_json::{Value, json};
-use template::Marked;
+use template::MarkedText;
 
 pub(crate) const TITLE_CHARS_MAX: usize = 256;
 pub(crate) const DESCRIPTION_CHARS_MAX: usize = 4096;
@@ -43,7 +43,7 @@ pub(crate) fn color(level: Level) -> u32 {
 }
 
 /// Escapes count towards Discord's limits.
-pub(crate) fn escaped(text: &Marked, chars_max: usize) -> String {
+pub(crate) fn escaped(text: &MarkedText, chars_max: usize) -> String {
     clip(&Markup::Discord.escape(text, chars_max), chars_max)
 }
 

@@ -2,12 +2,12 @@
 
 use crate::charts::{Charts, FILE_NAME, MEDIA_TYPE, log_refusal};
 use crate::destination::Destination;
-use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
+use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
 use crate::links::LABEL;
 use crate::mail::{Pool, Rejections};
 use crate::markup::Markup;
 use crate::web::{FAILED, clip};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use alert_types::Delivery;
 use lettre::Address;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0};
@@ -58,7 +58,7 @@ struct Email {
     charts: Option<Charts>,
 }
 
-impl Handler for Email {
+impl ReceiverClient for Email {
     fn limits(&self) -> Limits {
         Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: None }
     }
@@ -83,7 +83,7 @@ impl Handler for Email {
 
             let has_chart = chart.is_some();
             let sent = match send(chart).await {
-                Err(error) if has_chart && error.cause == Cause::Content => {
+                Err(error) if has_chart && error.cause == FailureCause::Content => {
                     log_refusal(KIND, &error);
                     send(None).await
                 }
@@ -106,7 +106,7 @@ impl Email {
         let (to, unsupported): (Vec<_>, Vec<_>) =
             to.into_iter().partition(|mailbox| session.supports(&mailbox.email));
         let no_utf8 =
-            DeliveryError::lasting(FAILED, "the address is not ASCII, and the mail server lacks SMTPUTF8");
+            DeliveryError::permanent(FAILED, "the address is not ASCII, and the mail server lacks SMTPUTF8");
         let mut refused: Rejections =
             unsupported.into_iter().map(|mailbox| (mailbox.email, no_utf8.clone())).collect();
         let mut reached = retry.reached.to_vec();
@@ -137,7 +137,7 @@ fn outcome(reached: Vec<String>, refused: Rejections) -> Result<(), DeliveryErro
         return Err(DeliveryError { reached: reached.into(), ..DeliveryError::retryable(FAILED, why) });
     }
     if reached.is_empty() {
-        return Err(DeliveryError::lasting(FAILED, why));
+        return Err(DeliveryError::permanent(FAILED, why));
     }
     if !refused.is_empty() {
         tracing::warn!(err = why, "an e-mail was not delivered to some of its recipients");
@@ -149,7 +149,7 @@ impl Mail {
     fn sender(&self) -> Result<Mailbox, DeliveryError> {
         self.from
             .parse()
-            .map_err(|error| DeliveryError::lasting(FAILED, format!("the sender {:?}: {error}", self.from)))
+            .map_err(|error| DeliveryError::permanent(FAILED, format!("the sender {:?}: {error}", self.from)))
     }
 
     /// An invalid address does not keep the others from being notified.
@@ -166,10 +166,10 @@ impl Mail {
         let wrong = wrong.join(", ");
         if receivers.is_empty() && wrong.is_empty() {
             let why = "no recipients: name them in the handler, or in [smtp] of the configuration";
-            return Err(DeliveryError::lasting(FAILED, why));
+            return Err(DeliveryError::permanent(FAILED, why));
         }
         if receivers.is_empty() {
-            return Err(DeliveryError::lasting(FAILED, wrong));
+            return Err(DeliveryError::permanent(FAILED, wrong));
         }
         if !wrong.is_empty() {
             tracing::warn!(addresses = wrong, "invalid e-mail addresses are not notified");
@@ -217,11 +217,11 @@ impl Mail {
                 builder.multipart(alternative(text).multipart(illustrated(html, png)))
             }
         };
-        let mut message = message.map_err(|error| DeliveryError::lasting(FAILED, error))?;
+        let mut message = message.map_err(|error| DeliveryError::permanent(FAILED, error))?;
 
         for (name, value) in &self.headers {
             let name = HeaderName::new_from_ascii(name.clone())
-                .map_err(|error| DeliveryError::lasting(FAILED, error))?;
+                .map_err(|error| DeliveryError::permanent(FAILED, error))?;
             message.headers_mut().insert_raw(HeaderValue::new(name, one_line(value)));
         }
         Ok(message)

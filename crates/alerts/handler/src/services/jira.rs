@@ -124,8 +124,9 @@ fn transition(url: String, name: String) -> Request {
         let found = offered.find(|transition| {
             transition["name"].as_str().is_some_and(|other| other.eq_ignore_ascii_case(&name))
         });
-        let found = found
-            .ok_or_else(|| DeliveryError::lasting(FAILED, format!("the issue has no transition {name:?}")))?;
+        let found = found.ok_or_else(|| {
+            DeliveryError::permanent(FAILED, format!("the issue has no transition {name:?}"))
+        })?;
         Ok(Some(Request::json(url, &json!({ "transition": { "id": found["id"] } }))))
     })
 }

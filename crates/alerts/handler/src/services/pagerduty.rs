@@ -1,7 +1,7 @@
 //! PagerDuty: an event of an incident, in either version of its Events API.
 
 use crate::web::{Request, Rules};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use model::Level;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -107,7 +107,7 @@ pub(crate) fn rules(version: Version) -> Rules {
     let revise = move |status: u16, _: &Value, error: &mut DeliveryError| {
         if status == 429 || status == 403 && version == Version::One {
             error.retryable = true;
-            error.cause = Cause::RateLimit;
+            error.cause = FailureCause::RateLimit;
             error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);
         }
     };

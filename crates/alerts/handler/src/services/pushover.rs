@@ -1,7 +1,7 @@
 //! Pushover: a notification on phones and desktops, as a form.
 
 use crate::web::{Request, Rules};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub(crate) fn rules() -> Rules {
 fn revise(status: u16, response: &Value, error: &mut DeliveryError) {
     // The response names the invalid parameter.
     if response.get("token").is_some() || response.get("user").is_some() {
-        error.cause = Cause::Other;
+        error.cause = FailureCause::Other;
     }
     error.retry_after = error.retry_after.max(Some(if status == 429 { QUOTA_PAUSE } else { ERROR_PAUSE }));
 }

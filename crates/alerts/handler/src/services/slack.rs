@@ -1,7 +1,7 @@
 //! Slack: a message with an attachment, by an incoming webhook or `chat.postMessage`.
 
 use crate::web::{FAILED, Request, Rules};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use serde_json::{Value, json};
 
 /// Slack truncates longer messages.
@@ -110,7 +110,7 @@ pub(crate) fn rules(has_other_channel: bool) -> Rules {
     let revise = move |_: u16, _: &Value, error: &mut DeliveryError| {
         let code = error.error.as_str();
         if CONTENT_ERRORS.contains(&code) || (has_other_channel && CHANNEL_ERRORS.contains(&code)) {
-            error.cause = Cause::Content;
+            error.cause = FailureCause::Content;
         }
     };
     Rules { serial: false, revise: Box::new(revise) }
@@ -123,10 +123,10 @@ pub(crate) fn refusal(response: &Value) -> Option<DeliveryError> {
     }
     let error = response.get("error").and_then(Value::as_str).unwrap_or("unknown error");
     let transient = ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable"];
-    let cause = if error.starts_with("rate") { Cause::RateLimit } else { Cause::Other };
+    let cause = if error.starts_with("rate") { FailureCause::RateLimit } else { FailureCause::Other };
     Some(DeliveryError {
         retryable: transient.contains(&error),
         cause,
-        ..DeliveryError::lasting(FAILED, error)
+        ..DeliveryError::permanent(FAILED, error)
     })
 }

@@ -1,7 +1,7 @@
 //! Amazon SNS: a message to a topic, an endpoint or a phone number.
 
 use crate::web::FAILED;
-use crate::{Cause, DeliveryError, Error};
+use crate::{BuildError, DeliveryError, FailureCause};
 use aws::{Api, Aws, Settings};
 use limits::Failure;
 use std::collections::BTreeMap;
@@ -39,24 +39,24 @@ pub(crate) fn hash(text: &str) -> String {
 }
 
 /// The configured region, or else that of the target or of the environment.
-pub(crate) fn region(configured: &str, target: &str) -> Result<String, Error> {
+pub(crate) fn region(configured: &str, target: &str) -> Result<String, BuildError> {
     let regions = [
         Some(configured.to_owned()),
         target.split(':').nth(3).map(str::to_owned),
         std::env::var("AWS_REGION").ok(),
     ];
     let region = regions.into_iter().flatten().find(|region| !region.is_empty());
-    region.ok_or_else(|| Error::Invalid("sns needs a region, or a target that is an ARN".to_owned()))
+    region.ok_or_else(|| BuildError::Invalid("sns needs a region, or a target that is an ARN".to_owned()))
 }
 
 /// The URLs are empty for the endpoints of the region.
-pub(crate) fn client(settings: Settings, url: String, sts_url: String) -> Result<Aws, Error> {
+pub(crate) fn client(settings: Settings, url: String, sts_url: String) -> Result<Aws, BuildError> {
     let environment = move |name: &str| {
         let urls = [(API.url_variable, &url), ("AWS_ENDPOINT_URL_STS", &sts_url)];
         let given = urls.into_iter().find(|(variable, url)| *variable == name && !url.is_empty());
         given.map(|(_, url)| url.clone()).or_else(|| std::env::var(name).ok())
     };
-    Aws::new(API, settings, Box::new(environment)).map_err(Error::Invalid)
+    Aws::new(API, settings, Box::new(environment)).map_err(BuildError::Invalid)
 }
 
 impl Publication {
@@ -92,13 +92,13 @@ impl Publication {
         let parameters = self.parameters();
         let parameters: Vec<(&str, &str)> =
             parameters.iter().map(|(name, value)| (&**name, &**value)).collect();
-        aws.ask("Publish", &parameters).await.map(drop).map_err(|failure| match failure {
+        aws.call("Publish", &parameters).await.map(drop).map_err(|failure| match failure {
             Failure::Permanent(why)
                 if why.contains("InvalidParameter") || why.contains("ParameterValueInvalid") =>
             {
-                DeliveryError::lasting(FAILED, why).caused_by(Cause::Content)
+                DeliveryError::permanent(FAILED, why).caused_by(FailureCause::Content)
             }
-            Failure::Permanent(why) if why.contains("NotFound") => DeliveryError::lasting(FAILED, why),
+            Failure::Permanent(why) if why.contains("NotFound") => DeliveryError::permanent(FAILED, why),
             // Credentials and permissions can be corrected while the notification waits.
             Failure::Permanent(why) | Failure::Transient(why) => DeliveryError::retryable(FAILED, why),
         })

@@ -5,7 +5,7 @@ use crate::markup::Markup;
 use crate::web::{Request, clip};
 use model::Level;
 use serde_json::json;
-use template::Marked;
+use template::MarkedText;
 
 /// Teams limits a card to 28 KB of UTF-16, and a flow fails silently on a larger one.
 const TEXT_CHARS_MAX: usize = 10_000;
@@ -59,7 +59,7 @@ impl Card {
 }
 
 /// Escapes count towards the size of a card.
-pub(crate) fn escaped(markup: Markup, text: &Marked) -> String {
+pub(crate) fn escaped(markup: Markup, text: &MarkedText) -> String {
     clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
 }
 

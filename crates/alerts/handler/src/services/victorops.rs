@@ -33,5 +33,5 @@ pub(crate) fn message_type(level: Level) -> &'static str {
 
 pub(crate) fn refusal(response: &Value) -> Option<DeliveryError> {
     let failed = response.get("result").and_then(Value::as_str) == Some("failure");
-    failed.then(|| DeliveryError::lasting(FAILED, error_message(response, response.to_string().as_bytes())))
+    failed.then(|| DeliveryError::permanent(FAILED, error_message(response, response.to_string().as_bytes())))
 }

@@ -3,7 +3,7 @@
 use crate::markup::Markup;
 use crate::web::Request;
 use serde_json::json;
-use template::Marked;
+use template::MarkedText;
 
 pub(crate) const MESSAGE_BYTES_MAX: usize = 7439;
 
@@ -25,6 +25,6 @@ pub(crate) fn markup(is_plain: bool) -> Markup {
     if is_plain { Markup::Plain } else { Markup::AdaptiveCard }
 }
 
-pub(crate) fn escaped(markup: Markup, text: &Marked, bytes_max: usize) -> String {
+pub(crate) fn escaped(markup: Markup, text: &MarkedText, bytes_max: usize) -> String {
     alert_types::clip(&markup.escape(text, bytes_max), bytes_max).to_owned()
 }

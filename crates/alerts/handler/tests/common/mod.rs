@@ -4,7 +4,7 @@ pub mod peer;
 pub mod telegram;
 
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
-use handler::{Deliverer, Handlers, Report, Services, Settings};
+use handler::{Deliverer, DeliveryReport, Handlers, Services, Settings};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use serde_json::{Value as Json, json};
 use std::collections::VecDeque;
@@ -94,7 +94,7 @@ pub fn payload(number: u64, event: &str, level: Level) -> String {
 
 pub struct Rig {
     pub deliverer: Deliverer,
-    reports: mpsc::Receiver<Report>,
+    reports: mpsc::Receiver<DeliveryReport>,
 }
 
 pub fn fast() -> Settings {
@@ -120,15 +120,15 @@ impl Rig {
         assert!(self.deliverer.submit(delivery(number, event, level, spec)), "not draining");
     }
 
-    pub async fn report(&mut self) -> Report {
+    pub async fn report(&mut self) -> DeliveryReport {
         timeout(LIMIT, self.reports.recv()).await.expect("a report in time").expect("the deliverer lives")
     }
 
     /// The next report that is not about a failed attempt.
-    pub async fn outcome(&mut self) -> Report {
+    pub async fn outcome(&mut self) -> DeliveryReport {
         loop {
             match self.report().await {
-                Report::Failed { .. } => {}
+                DeliveryReport::Failed { .. } => {}
                 report => return report,
             }
         }
@@ -138,7 +138,7 @@ impl Rig {
         let mut ids = Vec::new();
         while ids.len() < count {
             match self.outcome().await {
-                Report::Delivered { id } => ids.push(id.0),
+                DeliveryReport::Delivered { id } => ids.push(id.0),
                 other => panic!("not delivered: {other:?}"),
             }
         }
@@ -148,7 +148,7 @@ impl Rig {
     /// The error of the next failed attempt.
     pub async fn failure(&mut self) -> String {
         match self.report().await {
-            Report::Failed { error, .. } => error,
+            DeliveryReport::Failed { error, .. } => error,
             other => panic!("not a failure: {other:?}"),
         }
     }

@@ -2,8 +2,8 @@
 
 use super::{Case, step, timed_step};
 use crate::names;
-use alert_types::{Change, Lost, ReceiverKind, Role};
-use alerting::explain::{Explained, Receiver};
+use alert_types::{Change, LostDelivery, ReceiverKind, Role};
+use alerting::explain::{AlertExplanation, ReceiverExplanation};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};
 use api_types::{Stage, Step, Stop};
@@ -263,7 +263,7 @@ impl<'a> Records<'a> {
     }
 
     /// Where the summaries of an `aggregate` handler go now.
-    fn summary_step(&self, receiver: &Receiver<'_>) -> Option<Step> {
+    fn summary_step(&self, receiver: &ReceiverExplanation<'_>) -> Option<Step> {
         let Role::Aggregate(aggregate) = &receiver.handler.role else { return None };
         let topic = &aggregate.topic;
         let health = self.alerting.health(self.now);
@@ -282,13 +282,13 @@ impl<'a> Records<'a> {
         Some(step(Stage::Delivery, stop, format!("Its summary goes to the topic {topic}{rest}")))
     }
 
-    fn receiver_step(&self, topic: &Explained<'_>, receiver: &Receiver<'_>) -> Step {
+    fn receiver_step(&self, topic: &AlertExplanation<'_>, receiver: &ReceiverExplanation<'_>) -> Step {
         let spec = &receiver.handler.spec;
         let alert = topic.alert;
         let name = names::receiver(self.alerting, &receiver.topic, &spec.id);
         let stopped = |stop: Stop, text: String| step(Stage::Delivery, Some(stop), text);
 
-        let has_it = |sent: &alerting::log::Sent| sent.level == alert.level() && !receiver.is_behind;
+        let has_it = |sent: &alerting::log::LastDelivery| sent.level == alert.level() && !receiver.is_behind;
         if let Some(sent) = receiver.sent.filter(has_it) {
             return timed_step(Stage::Delivery, None, sent.at, |time| {
                 format!("It was delivered to {name} at {time}.")
@@ -344,7 +344,7 @@ impl<'a> Records<'a> {
     }
 
     /// For handlers that keep no record of what they have sent.
-    fn was_passed(&self, alert: &Alert, receiver: &Receiver<'_>) -> bool {
+    fn was_passed(&self, alert: &Alert, receiver: &ReceiverExplanation<'_>) -> bool {
         let last = self.alerting.history.last(&alert.state.id, &receiver.topic, Time::MAX);
         let cause = last.and_then(|number| self.alerting.history.cause(number));
         let key = (receiver.topic.clone(), receiver.handler.spec.id.clone());
@@ -352,7 +352,7 @@ impl<'a> Records<'a> {
             || cause.is_some_and(|cause| cause.notified.contains(&key))
     }
 
-    fn lost(&self, lost: &Lost) -> Step {
+    fn lost(&self, lost: &LostDelivery) -> Step {
         let name = names::receiver(self.alerting, &lost.topic, &lost.handler);
         step(
             Stage::Delivery,

@@ -2,7 +2,7 @@
 
 use super::{Alerts, Data, Labels, Pair};
 use std::collections::BTreeMap;
-use template::{Collections, Content, Extension, List, Marked, Origin, Time, TimeZone, Value};
+use template::{Collections, Content, Extension, List, MarkedText, Origin, Time, TimeZone, Value};
 use typed_arena::Arena;
 
 pub(super) const NAMES: &[&str] = &[
@@ -119,11 +119,12 @@ impl Extension for Data {
         Ok(Value::Str(result.into()))
     }
 
-    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[Marked]) -> Option<Marked> {
-        let is_authors = |marked: &Marked| marked.parts().iter().all(|(origin, _)| *origin == Origin::Author);
+    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[MarkedText]) -> Option<MarkedText> {
+        let is_authors =
+            |marked: &MarkedText| marked.parts().iter().all(|(origin, _)| *origin == Origin::Author);
         match (function, origins) {
             ("join", [separator, _]) if is_authors(separator) => {
-                let mut marked = Marked::default();
+                let mut marked = MarkedText::default();
                 for (index, item) in strings(&args[1]).ok()?.iter().enumerate() {
                     marked.push(Origin::Author, if index == 0 { "" } else { separator.text() });
                     marked.push(Origin::Value, item);
@@ -196,10 +197,10 @@ pub(super) fn joined(labels: &Value<'_>) -> String {
 }
 
 /// The result of `reReplaceAll`, in which the literal parts of the replacement are the author's.
-fn replaced(pattern: &str, replacement: &str, input: &Marked) -> Option<Marked> {
+fn replaced(pattern: &str, replacement: &str, input: &MarkedText) -> Option<MarkedText> {
     let pattern = tick::re2::compile(pattern).ok()?;
     let reference = tick::re2::compile(r"\$(\$|\w+|\{\w+\})").ok()?;
-    let mut marked = Marked::default();
+    let mut marked = MarkedText::default();
     let mut end = 0;
     for groups in pattern.captures_iter(input.text()) {
         let whole = groups.get(0)?;

@@ -6,7 +6,7 @@ use crate::error::ApiError;
 use crate::go_json;
 use crate::reply::Reply;
 use http::header::CONTENT_LENGTH;
-use limits::budget::NoRoom;
+use limits::budget::BudgetError;
 use serde::de::{Deserialize, DeserializeOwned};
 use serde_json::Value;
 
@@ -76,9 +76,9 @@ impl Call {
         loop {
             match next(&mut self.body, self.server.settings.timeouts.request_body).await {
                 Ok(Some(chunk)) if !self.memory.grow(chunk.len()) => {
-                    let shortage = self.memory.no_room(chunk.len());
+                    let shortage = self.memory.exhausted_error(chunk.len());
                     self.memory.release();
-                    if let NoRoom::Ever { .. } = shortage {
+                    if let BudgetError::TooLarge { .. } = shortage {
                         drain(&mut self.body).await;
                     }
                     return Err(without_memory(shortage, Reply::error).closing());

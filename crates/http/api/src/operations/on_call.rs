@@ -6,7 +6,7 @@ use crate::error::ApiError;
 use crate::merged_alerts::{find, matchers};
 use alert_types::SilenceSpec;
 use alert_types::labels::Matcher;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use api_types::{Acknowledgement, Resolution};
 use http::Method;
 use model::{Level, TagSet};
@@ -22,7 +22,7 @@ const AUDITED_IDS_MAX: usize = 100;
 
 /// The alerts that all matchers of a request match.
 struct Selection {
-    alerts: Vec<Selected>,
+    alerts: Vec<SelectedAlert>,
     response: api_types::Selected,
     /// The tags that the matchers require. Empty if one of them does more than compare a tag with a value.
     tags: TagSet,
@@ -78,7 +78,7 @@ impl Actor {
 
     pub async fn acknowledge_selected(
         &self,
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
     ) -> Result<(), ApiError> {
@@ -88,7 +88,7 @@ impl Actor {
         Ok(())
     }
 
-    pub async fn unacknowledge_selected(&self, alerts: Vec<Selected>) -> Result<(), ApiError> {
+    pub async fn unacknowledge_selected(&self, alerts: Vec<SelectedAlert>) -> Result<(), ApiError> {
         self.authorize(&Method::POST, ACKNOWLEDGE)?;
         let keys = alerts.iter().map(|alert| (alert.topic.clone(), alert.id.clone())).collect();
         self.engine().unacknowledge(keys, self.user.as_deref()).await?;
@@ -129,7 +129,7 @@ impl Actor {
 
     pub async fn resolve_selected(
         &self,
-        alerts: Vec<Selected>,
+        alerts: Vec<SelectedAlert>,
         author: String,
         comment: String,
     ) -> Result<(), ApiError> {
@@ -151,7 +151,7 @@ impl Actor {
         let tags: Option<Vec<_>> = matchers.iter().map(Matcher::required_tag).collect();
         let tags = tags.map(TagSet::new).filter(|tags| tags.len() == matchers.len()).unwrap_or_default();
 
-        let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| Selected {
+        let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| SelectedAlert {
             topic: topic.clone(),
             id: record.state.id.as_str().into(),
             task: Some(record.source.task.clone()),
@@ -170,7 +170,7 @@ impl Actor {
         })
     }
 
-    fn audit(&self, what: &str, alerts: &[Selected]) {
+    fn audit(&self, what: &str, alerts: &[SelectedAlert]) {
         let Some(user) = self.user.as_ref().filter(|_| !alerts.is_empty()) else { return };
         let ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.id).collect();
         let named = Vec::from_iter(ids.iter().copied().take(AUDITED_IDS_MAX)).join(", ");

@@ -5,7 +5,7 @@ use crate::error::ApiError;
 use crate::task_request::given;
 use api_types::NewTemplate;
 use catalog::{Task, Template};
-use engine::{Engine, NewTask, Reloaded, TaskChange, TaskError};
+use engine::{Engine, NewTask, ReloadSummary, TaskChange, TaskError};
 use http::Method;
 use model::Name;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl Actor {
     }
 
     /// Restarts a task with its current definition. Without `reset`, unchanged nodes keep their state.
-    pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, ApiError> {
+    pub async fn reload_task(&self, id: &str, reset: bool) -> Result<ReloadSummary, ApiError> {
         self.authorize(&Method::POST, &format!("/tasks/{id}/reload"))?;
         let actor = self.clone();
         let id = id.to_owned();
@@ -64,7 +64,7 @@ impl Actor {
         &self,
         id: &str,
         change: NewTemplate,
-    ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), ApiError> {
+    ) -> Result<(Arc<Template>, Vec<(Name, ReloadSummary)>), ApiError> {
         self.authorize(&Method::PATCH, &format!("/templates/{id}"))?;
         let exists = |id: &str| self.engine().catalog().template(id).is_some();
         if !exists(id) {

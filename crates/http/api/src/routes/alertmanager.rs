@@ -316,7 +316,7 @@ impl AlertView {
 fn routed_fingerprint(alerting: &Alerting, alert: &Alert) -> String {
     let labels = alert.routed_labels(alerting.severities());
     let annotations = TagSet::empty();
-    routing::Alert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
+    routing::RoutedAlert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
         .fingerprint()
 }
 

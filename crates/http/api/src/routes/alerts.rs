@@ -162,7 +162,7 @@ fn firing_duration(state: &EventState, now: Time) -> i64 {
 }
 
 /// Deliveries of an alert that were dropped.
-pub fn show_lost(lost: &alert_types::Lost) -> Suppressed {
+pub fn show_lost(lost: &alert_types::LostDelivery) -> Suppressed {
     let handlers = [(&lost.handler, &lost.count)];
     Suppressed { error: Some(lost.error.clone()), ..suppressed(&lost.topic, lost.reason.name(), handlers) }
 }

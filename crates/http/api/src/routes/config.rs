@@ -6,7 +6,7 @@ use crate::go_json;
 use crate::json::{link, strings};
 use crate::reply::Reply;
 use api_types::{BASE, ConfigElement, ConfigSection, ConfigSections, Entries};
-use config::{Change, Config, Shown};
+use config::{Change, Config, RedactedElement};
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
@@ -60,12 +60,12 @@ fn overridden(call: &Call) -> Result<Config, ApiError> {
     call.server.engine.overridden_config().ok_or(ApiError::OverridesDisabled)
 }
 
-fn section(name: &str, elements: &[Shown]) -> ConfigSection {
+fn section(name: &str, elements: &[RedactedElement]) -> ConfigSection {
     let elements = elements.iter().map(|shown| element(name, shown)).collect();
     ConfigSection { link: link("self", &format!("{PREFIX}{name}")), elements }
 }
 
-fn element(section: &str, shown: &Shown) -> ConfigElement {
+fn element(section: &str, shown: &RedactedElement) -> ConfigElement {
     ConfigElement {
         link: link("self", &format!("{PREFIX}{section}/{}", shown.name)),
         options: json!(shown.options),

@@ -5,8 +5,8 @@ use crate::call::Call;
 use crate::json::{rfc3339, strings};
 use crate::reply::Reply;
 use alert_types::{ReceiverKind, Role};
-use alerting::explain::{Explained, Pending, Receiver};
-use alerting::log::Sent;
+use alerting::explain::{AlertExplanation, Backlog, ReceiverExplanation};
+use alerting::log::LastDelivery;
 use alerting::plan::Reason;
 use alerting::{Alerting, Hold, HoldScope};
 use api_types::{
@@ -44,8 +44,8 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
     Reply::object(Explanation { id: id.into(), topics })
 }
 
-fn show_topic(alerting: &Alerting, explained: &Explained<'_>, now: Time) -> ExplainedTopic {
-    let Explained { topic, alert, receivers, .. } = explained;
+fn show_topic(alerting: &Alerting, explained: &AlertExplanation<'_>, now: Time) -> ExplainedTopic {
+    let AlertExplanation { topic, alert, receivers, .. } = explained;
     let hold = alerting.hold(HoldScope::Tree, topic, alert, now);
     let shown = receivers.iter().map(|receiver| show_receiver(alerting, explained, receiver, now));
     let (handlers, receivers) = shown.partition(|shown| shown.group.is_empty());
@@ -61,7 +61,12 @@ fn show_topic(alerting: &Alerting, explained: &Explained<'_>, now: Time) -> Expl
     }
 }
 
-fn show_hold(alerting: &Alerting, explained: &Explained<'_>, hold: &Hold, now: Time) -> api_types::Hold {
+fn show_hold(
+    alerting: &Alerting,
+    explained: &AlertExplanation<'_>,
+    hold: &Hold,
+    now: Time,
+) -> api_types::Hold {
     let because = |reason: &str| api_types::Hold { reason: reason.into(), ..Default::default() };
     match hold {
         Hold::Acknowledged => {
@@ -101,7 +106,7 @@ fn show_hold(alerting: &Alerting, explained: &Explained<'_>, hold: &Hold, now: T
 }
 
 /// Why a receiver neither has the alert's level nor a pending notification of it.
-fn withheld(explained: &Explained<'_>, receiver: &Receiver<'_>) -> Option<&'static str> {
+fn withheld(explained: &AlertExplanation<'_>, receiver: &ReceiverExplanation<'_>) -> Option<&'static str> {
     let general = explained.hold.as_ref().filter(|_| explained.alert.is_firing());
     match receiver.hold.as_ref().or(general) {
         _ if !receiver.is_behind => None,
@@ -114,11 +119,11 @@ fn withheld(explained: &Explained<'_>, receiver: &Receiver<'_>) -> Option<&'stat
 
 fn show_receiver(
     alerting: &Alerting,
-    explained: &Explained<'_>,
-    receiver: &Receiver<'_>,
+    explained: &AlertExplanation<'_>,
+    receiver: &ReceiverExplanation<'_>,
     now: Time,
 ) -> ExplainedHandler {
-    let Receiver { topic, handler, group, sent, reason, hold, due, pending, .. } = receiver;
+    let ReceiverExplanation { topic, handler, group, sent, reason, hold, due, pending, .. } = receiver;
     let targets = match &handler.role {
         Role::Aggregate(aggregate) => std::slice::from_ref(&aggregate.topic),
         role => role.topics(),
@@ -140,7 +145,7 @@ fn show_receiver(
     }
 }
 
-fn show_sent(sent: &Sent) -> SentNotification {
+fn show_sent(sent: &LastDelivery) -> SentNotification {
     SentNotification {
         level: sent.level.name().into(),
         time: rfc3339(sent.time),
@@ -149,7 +154,7 @@ fn show_sent(sent: &Sent) -> SentNotification {
     }
 }
 
-fn show_pending(pending: &Pending) -> PendingNotifications {
+fn show_pending(pending: &Backlog) -> PendingNotifications {
     PendingNotifications {
         count: pending.count as u64,
         level: pending.level.name().into(),
@@ -167,11 +172,18 @@ mod tests {
 
     #[test]
     fn an_entry_from_before_the_upgrade_has_no_delivery_time() {
-        let sent =
-            Sent { level: Level::Critical, time: 0, at: 0, index: 1, member: 0, isolated: false, history: 0 };
+        let sent = LastDelivery {
+            level: Level::Critical,
+            time: 0,
+            at: 0,
+            index: 1,
+            member: 0,
+            isolated: false,
+            history: 0,
+        };
         assert_eq!(json!(show_sent(&sent))["delivered"], Value::Null);
         assert_eq!(
-            json!(show_sent(&Sent { at: 2_000_000_000, ..sent }))["delivered"],
+            json!(show_sent(&LastDelivery { at: 2_000_000_000, ..sent }))["delivered"],
             "1970-01-01T00:00:02Z"
         );
     }

@@ -8,14 +8,14 @@ use crate::merged_alerts::{history_labels, matchers};
 use crate::query;
 use crate::reply::Reply;
 use alert_types::labels::Matcher;
-use alert_types::{Change, Lost};
+use alert_types::{Change, LostDelivery};
 use alerting::Alerting;
 use model::{Name, Time};
 use serde_json::json;
 use std::sync::Arc;
 
 /// A change, and its deliveries that were dropped.
-type ChangeView = (Arc<Change>, Vec<Lost>);
+type ChangeView = (Arc<Change>, Vec<LostDelivery>);
 
 /// The parameters that select changes.
 pub(super) struct Selection {
@@ -74,7 +74,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<ChangeView>)), Reply> {
     Ok((bytes.sum(), (total, shown)))
 }
 
-fn show(change: &Change, lost: &[Lost]) -> api_types::Change {
+fn show(change: &Change, lost: &[LostDelivery]) -> api_types::Change {
     api_types::Change {
         id: change.id.to_string(),
         time: rfc3339(change.time),

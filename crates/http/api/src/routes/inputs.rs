@@ -10,7 +10,7 @@ use crate::reply::{Content, Reply};
 use engine::{Engine, WriteError};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use inputs::{Error, Lines, Packed, Written, opentsdb, otlp, remote_write};
+use inputs::{ConversionStats, EncodedBody, Error, Lines, opentsdb, otlp, remote_write};
 use limits::budget::Reservation;
 use line::Precision;
 use serde_json::{Value, json};
@@ -114,9 +114,9 @@ pub async fn otlp(mut call: Call) -> Reply {
 
     match ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {
-            Reply::new(StatusCode::OK, Content::Json, otlp::json_answer(&written))
+            Reply::new(StatusCode::OK, Content::Json, otlp::json_response(&written))
         }
-        Ok((written, ())) => Reply::new(StatusCode::OK, Content::Protobuf, otlp::protobuf_answer(&written)),
+        Ok((written, ())) => Reply::new(StatusCode::OK, Content::Protobuf, otlp::protobuf_response(&written)),
         Err(reply) => {
             // Senders retry only a few of the 5xx statuses, so report all of them as 503.
             let is_temporary = reply.status.is_server_error();
@@ -141,7 +141,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
         ["details", "summary"].map(|key| query::get(call.query(), key).is_some());
     let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(&utf8(body)?, lines);
     let ingested = ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse);
-    let (Written { points, rejected, rejection, .. }, failed) = match ingested.await {
+    let (ConversionStats { points, rejected, rejection, .. }, failed) = match ingested.await {
         Ok(ingested) => ingested,
         Err(reply) => return reply,
     };
@@ -149,7 +149,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
 
     let mut summary = json!({"success": points, "failed": rejected});
     if with_details {
-        let error = |failed: &opentsdb::Failed| {
+        let error = |failed: &opentsdb::RejectedPoint| {
             let point: Value = serde_json::from_str(&failed.point).unwrap_or_default();
             json!({"datapoint": point, "error": failed.error})
         };
@@ -182,19 +182,19 @@ fn encoding(call: &Call) -> String {
     call.header(CONTENT_ENCODING).trim().to_ascii_lowercase()
 }
 
-fn by_encoding<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+fn by_encoding<'b>(body: &'b [u8], encoding: &str) -> Result<EncodedBody<'b>, Error> {
     match encoding {
-        "" | "identity" | "none" | "utf-8" => Ok(Packed::Plain(body)),
-        "gzip" | "x-gzip" => Ok(Packed::Gzip(body)),
-        "deflate" => Ok(Packed::Deflate(body)),
+        "" | "identity" | "none" | "utf-8" => Ok(EncodedBody::Plain(body)),
+        "gzip" | "x-gzip" => Ok(EncodedBody::Gzip(body)),
+        "deflate" => Ok(EncodedBody::Deflate(body)),
         other => Err(unsupported_encoding(other, "gzip, deflate or none")),
     }
 }
 
 /// Remote write is always compressed, even if a sender omits `Content-Encoding`.
-fn snappy<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+fn snappy<'b>(body: &'b [u8], encoding: &str) -> Result<EncodedBody<'b>, Error> {
     match encoding {
-        "" | "identity" | "snappy" => Ok(Packed::Snappy(body)),
+        "" | "identity" | "snappy" => Ok(EncodedBody::Snappy(body)),
         other => Err(unsupported_encoding(other, "snappy")),
     }
 }
@@ -207,9 +207,9 @@ fn unsupported_encoding(encoding: &str, supported: &str) -> Error {
 async fn ingest<T: Send>(
     call: &mut Call,
     Destination { input, db, rp }: Destination,
-    packed: impl Fn(&[u8]) -> Result<Packed<'_>, Error> + Send + Sync,
+    packed: impl Fn(&[u8]) -> Result<EncodedBody<'_>, Error> + Send + Sync,
     parse: impl Fn(&[u8], &mut Lines<'_>) -> Result<T, Error> + Send + Sync,
-) -> Result<(Written, T), Reply> {
+) -> Result<(ConversionStats, T), Reply> {
     let body = call.read_body(BODY_BYTES_MAX).await?;
     let bytes_max = call.body_length_max(BODY_BYTES_MAX);
 
@@ -235,7 +235,9 @@ async fn ingest<T: Send>(
     let (mut write, (mut written, parsed)) = converted.map_err(|error| {
         let reply = match error {
             // Count the body too, so that a request that can never fit gets a 413 and is not retried.
-            Error::NoMemory(bytes) => body::without_memory(memory.no_room(bytes + body.len()), Reply::error),
+            Error::NoMemory(bytes) => {
+                body::without_memory(memory.exhausted_error(bytes + body.len()), Reply::error)
+            }
             Error::TooLarge(_) => body::too_large(&error.to_string()),
             Error::Unsupported(text) => Reply::error(StatusCode::UNSUPPORTED_MEDIA_TYPE, &text),
             Error::Malformed(text) | Error::Rejected(text) => Reply::bad_request(&text),
@@ -273,13 +275,13 @@ async fn ingest<T: Send>(
 /// Unpacks a body and feeds its points to `write`. Memory is reserved before it is allocated: a few bytes can expand to
 /// millions of points, so those of a long body are measured before the first is written.
 fn convert<T>(
-    packed: Packed<'_>,
+    packed: EncodedBody<'_>,
     bytes_max: usize,
     is_short: bool,
     memory: &mut Reservation,
     parse: &impl Fn(&[u8], &mut Lines<'_>) -> Result<T, Error>,
     write: &mut engine::Write<'_>,
-) -> Result<(Written, T), Error> {
+) -> Result<(ConversionStats, T), Error> {
     memory.release();
     let bytes_max = if is_short { bytes_max.min(SHORT_BYTES) } else { bytes_max };
     let body = packed.unpack(bytes_max, &mut |bytes| memory.grow(bytes))?;

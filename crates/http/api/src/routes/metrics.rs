@@ -84,7 +84,7 @@ fn whole(text: &mut Text, engine: &Engine) {
         "Size of each queue between a write and the alert handlers.",
     );
 
-    let engine::Waiting { points, events, deliveries, loopback } = stats.waiting;
+    let engine::QueuedBytes { points, events, deliveries, loopback } = stats.waiting;
     for (what, bytes) in
         [("points", points), ("events", events), ("deliveries", deliveries), ("loopback", loopback)]
     {

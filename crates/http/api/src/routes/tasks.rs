@@ -9,7 +9,7 @@ use crate::state::Server;
 use crate::task_json::{EXTRA_FIELDS, FIELDS, Format, listed, whole};
 use crate::task_request::{new_task, task_change};
 use bytes::Bytes;
-use engine::{Reloaded, TaskError, TaskView};
+use engine::{ReloadSummary, TaskError, TaskView};
 use model::Row;
 use pipeline::graph::DotView;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ pub async fn reload(call: Call) -> Result<Reply, Reply> {
     Ok(Reply::object(show_reloaded(&call.into_actor().reload_task(&id, reset).await?)))
 }
 
-pub(super) fn show_reloaded(reloaded: &Reloaded) -> api_types::Reloaded {
+pub(super) fn show_reloaded(reloaded: &ReloadSummary) -> api_types::Reloaded {
     api_types::Reloaded { kept: strings(&reloaded.kept), new: strings(&reloaded.reset) }
 }
 

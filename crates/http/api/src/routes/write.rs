@@ -11,11 +11,11 @@ use crate::body::{self, BodyError};
 use crate::call::Call;
 use crate::reply::Reply;
 use api_types::BASE;
-use engine::{Accepted, WriteError};
+use engine::{WriteError, WriteReceipt};
 use files::EncodingError;
 use http::header::{CONTENT_ENCODING, EXPECT};
 use http::{HeaderName, StatusCode};
-use limits::budget::NoRoom;
+use limits::budget::BudgetError;
 use line::{Precision, Summary};
 use std::time::Instant;
 
@@ -47,7 +47,7 @@ enum Dialect {
 
 enum Refusal {
     TooLong(u64),
-    NoMemory(NoRoom),
+    NoMemory(BudgetError),
     Unreadable(BodyError),
     Gzip(&'static str),
     Encoding(EncodingError),
@@ -77,8 +77,8 @@ impl Target<'_> {
     async fn finish(self) -> Result<Summary, Refusal> {
         match self {
             Target::Write(write) => match write.finish().await.map_err(Refusal::Write)? {
-                Accepted { summary, refused: 0 } => Ok(summary),
-                Accepted { refused, .. } => Err(Refusal::SeriesLimit(refused)),
+                WriteReceipt { summary, refused: 0 } => Ok(summary),
+                WriteReceipt { refused, .. } => Err(Refusal::SeriesLimit(refused)),
             },
             Target::Check(check) => {
                 check.finish().map_err(Refusal::Line)?;
@@ -131,7 +131,7 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
         Refusal::TooLong(_)
             | Refusal::Gzip(_)
             | Refusal::Encoding(_)
-            | Refusal::NoMemory(NoRoom::Ever { .. })
+            | Refusal::NoMemory(BudgetError::TooLarge { .. })
     );
     if is_sending && needs_drain {
         call.memory.release();

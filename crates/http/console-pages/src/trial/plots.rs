@@ -1,7 +1,7 @@
 //! Charts of a run's values, for the groups that the reader has chosen.
 
 use crate::chart::figure;
-use chart::{COLORS, Change, Chart, Line, Threshold};
+use chart::{COLORS, Chart, LevelMark, Line, Threshold};
 use maud::{Markup, html};
 use timeline::{Plot, Series, worst_changes};
 
@@ -46,7 +46,7 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
         title: plot.title.clone(),
         lines: names.iter().zip(&series).map(line).collect(),
         thresholds,
-        changes: worst_changes(&series).into_iter().map(|(time, level)| Change { time, level }).collect(),
+        changes: worst_changes(&series).into_iter().map(|(time, level)| LevelMark { time, level }).collect(),
         ..Chart::default()
     }
 }
@@ -87,7 +87,7 @@ mod tests {
         let usual = chart_of(&plot, &[]);
         assert_eq!(names(&usual), [10, 23, 24, 25, 26, 27, 28, 29].map(|host| format!("host=h{host}")));
         assert_eq!(limits(&usual), [5.0, 90.0]);
-        assert_eq!(usual.changes, [Change { time: 5, level: Level::Critical }]);
+        assert_eq!(usual.changes, [LevelMark { time: 5, level: Level::Critical }]);
 
         let chosen = chart_of(&plot, &["host=h11".to_owned()]);
         assert_eq!(names(&chosen), ["host=h11"]);

@@ -11,7 +11,7 @@ use catalog::Task;
 use console_pages::Place;
 use console_pages::receivers::{Field, Input, NewReceiver, Sort};
 use console_pages::url::Query;
-use handler::{KINDS, Kind, OptionKind};
+use handler::{HandlerKind, KINDS, OptionKind};
 use http::{Method, StatusCode};
 use serde_json::{Map, Value};
 
@@ -28,7 +28,7 @@ pub fn may(server: &Server, request: &PageRequest, sort: Sort) -> bool {
 }
 
 /// The common ones first.
-fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
+fn kinds(sort: Sort) -> impl Iterator<Item = &'static HandlerKind> {
     let mut kinds = KINDS.to_vec();
     kinds.sort_by_key(|kind| {
         essentials::ALL.iter().position(|common| common.kind == kind.name).unwrap_or(usize::MAX)
@@ -36,13 +36,13 @@ fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
     kinds.into_iter().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
 }
 
-fn chosen(request: &PageRequest, sort: Sort) -> Result<&'static Kind, Reply> {
+fn chosen(request: &PageRequest, sort: Sort) -> Result<&'static HandlerKind, Reply> {
     let name = request.query.get("kind");
     let unknown = || Reply::error(StatusCode::NOT_FOUND, &format!("There is no kind {}.", tick::quote(name)));
     kinds(sort).find(|kind| kind.name == name).ok_or_else(unknown)
 }
 
-pub fn declared(sort: Sort, kind: &Kind) -> Vec<OptionField> {
+pub fn declared(sort: Sort, kind: &HandlerKind) -> Vec<OptionField> {
     let mut all = all_declared(sort, kind);
     for option in all.iter_mut() {
         option.is_advanced = essentials::is_advanced(kind.name, sort, option.name);
@@ -50,7 +50,7 @@ pub fn declared(sort: Sort, kind: &Kind) -> Vec<OptionField> {
     all
 }
 
-fn all_declared(sort: Sort, kind: &Kind) -> Vec<OptionField> {
+fn all_declared(sort: Sort, kind: &HandlerKind) -> Vec<OptionField> {
     if sort == Sort::Service {
         let settings =
             services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
@@ -79,7 +79,7 @@ fn form(
     server: &Server,
     request: &PageRequest,
     sort: Sort,
-    kind: Option<&'static Kind>,
+    kind: Option<&'static HandlerKind>,
     typed: &Query,
     refused: Option<String>,
 ) -> Page {
@@ -88,7 +88,7 @@ fn form(
         fields.extend(declared(sort, kind).iter().map(|option| option.field(typed)));
     }
 
-    let lacks_service = |kind: &Kind| {
+    let lacks_service = |kind: &HandlerKind| {
         services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
             && services::of_kind(server, kind).is_none()
     };
@@ -163,7 +163,7 @@ pub async fn save(submission: &Submission, sort: Sort) -> Result<Reply, Reply> {
 /// Returns the address of its page.
 async fn add_handler(
     submission: &Submission,
-    kind: &Kind,
+    kind: &HandlerKind,
     options: Map<String, Value>,
 ) -> Result<String, ApiError> {
     let [topic, id, matching] = ["topic", "id", "match"].map(|name| submission.form.get(name).trim());

@@ -13,7 +13,7 @@ use config::Change;
 use console_pages::Place;
 use console_pages::receivers::Sort;
 use console_pages::url::Query;
-use handler::Kind;
+use handler::HandlerKind;
 use http::StatusCode;
 use serde_json::Value;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -24,7 +24,7 @@ struct Form {
     saved: Query,
 }
 
-fn kind_of(spec: &HandlerSpec) -> Option<&'static Kind> {
+fn kind_of(spec: &HandlerSpec) -> Option<&'static HandlerKind> {
     handler::handlers::find(&spec.kind).ok()
 }
 
@@ -166,7 +166,7 @@ async fn save_service(
     }
 
     let change = Change { set: Some(set.into_iter().collect()), delete: Some(delete), ..Change::default() };
-    submission.actor.change_config(service.kind.table, Some(&service.name), change).await.map(drop)
+    submission.actor.change_config(service.kind.section, Some(&service.name), change).await.map(drop)
 }
 
 /// The placeholder of a secret must not be saved in its place.

@@ -33,7 +33,7 @@ impl OptionField {
         let kind = match sample {
             Value::Bool(_) => OptionKind::Flag,
             Value::Number(_) => OptionKind::Int,
-            Value::Array(_) => OptionKind::Texts,
+            Value::Array(_) => OptionKind::Strings,
             Value::Object(_) => OptionKind::Map,
             _ => OptionKind::Text,
         };
@@ -61,7 +61,7 @@ impl OptionField {
             OptionKind::Choice(names) => {
                 (Input::Choice(names.iter().filter_map(|names| names.split('|').next()).collect()), "")
             }
-            OptionKind::Texts => (Input::Lines, " One per line."),
+            OptionKind::Strings => (Input::Lines, " One per line."),
             OptionKind::Map | OptionKind::Values => (Input::Lines, " One `name: value` per line."),
             OptionKind::Objects(_) => (Input::Lines, " A JSON list of objects."),
             OptionKind::Duration => (Input::Text(Vec::new()), " Such as `30s` or `15m`."),
@@ -133,7 +133,7 @@ impl OptionField {
         match self.kind {
             OptionKind::Flag => text.parse::<bool>().map(Value::from).map_err(|_| "true or false"),
             OptionKind::Int => text.parse::<i64>().map(Value::from).map_err(|_| "an integer"),
-            OptionKind::Texts => Ok(lines().collect()),
+            OptionKind::Strings => Ok(lines().collect()),
             OptionKind::Map | OptionKind::Values => {
                 let pair = |line: &str| {
                     line.split_once(':').map(|(name, value)| (name.trim().to_owned(), value.trim().into()))

@@ -53,7 +53,7 @@ pub fn all(server: &Server) -> Vec<Entry> {
             }
         }
 
-        if let Some(broken) = broken.iter().find(|broken| broken.name == service.kind.table) {
+        if let Some(broken) = broken.iter().find(|broken| broken.name == service.kind.section) {
             queue.error.clone_from(&broken.why);
         }
         entries.push(Entry { target: Target::Service(service), queue });
@@ -140,7 +140,7 @@ impl Entry {
     pub fn contains(&self, text: &str) -> bool {
         let names: [&str; 3] = match &self.target {
             Target::Handler { topic, handler } => [topic, &handler.spec.id, &handler.spec.kind],
-            Target::Service(service) => [&service.name, service.kind.name, service.kind.table],
+            Target::Service(service) => [&service.name, service.kind.name, service.kind.section],
             Target::Unused { receiver } => [receiver, "", ""],
             Target::Removed { topic, id } => [topic, id, ""],
         };
@@ -151,7 +151,7 @@ impl Entry {
     pub fn test_path(&self) -> Option<String> {
         let name: &str = match &self.target {
             Target::Handler { handler, .. } if matches!(handler.role, Role::Deliver) => &handler.spec.kind,
-            Target::Service(service) => service.kind.table,
+            Target::Service(service) => service.kind.section,
             _ => return None,
         };
         Some(format!("/service-tests/{name}"))
@@ -163,7 +163,7 @@ impl Entry {
             Target::Handler { topic, handler } if handler.defined => {
                 Some((Method::DELETE, format!("/alerts/topics/{topic}/handlers/{}", handler.spec.id)))
             }
-            Target::Service(service) => Some((Method::POST, format!("/config/{}", service.kind.table))),
+            Target::Service(service) => Some((Method::POST, format!("/config/{}", service.kind.section))),
             _ => None,
         }
     }

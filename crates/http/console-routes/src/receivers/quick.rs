@@ -11,21 +11,21 @@ use alert_types::{CATCH_UP, HandlerSpec};
 use api::{ApiError, Server, handler_request};
 use console_pages::receivers::{Field, Sort};
 use console_pages::url::Query;
-use handler::Kind;
+use handler::HandlerKind;
 use serde_json::{Map, Value, json};
 
-fn find(kind: &str) -> Option<(&'static Kind, &'static Essentials)> {
+fn find(kind: &str) -> Option<(&'static HandlerKind, &'static Essentials)> {
     Some((handler::handlers::find(kind).ok()?, essentials::of(kind)?))
 }
 
-fn configured(server: &Server, kind: &Kind, essentials: &Essentials) -> Option<Service> {
+fn configured(server: &Server, kind: &HandlerKind, essentials: &Essentials) -> Option<Service> {
     services::of_kind(server, kind).filter(|_| essentials.sort == Sort::Service)
 }
 
 /// The kinds that the user can add, each with its title.
 pub fn kinds(server: &Server, request: &PageRequest) -> Vec<(&'static str, &'static str)> {
     let tree = server.engine.catalog().routes().map(|_| (ROUTE, "Routing tree"));
-    let is_possible = |(kind, essentials): &(&Kind, &Essentials)| {
+    let is_possible = |(kind, essentials): &(&HandlerKind, &Essentials)| {
         configured(server, kind, essentials).is_some() || add::may(server, request, essentials.sort)
     };
     let kinds = essentials::ALL.iter().filter_map(|essentials| find(essentials.kind)).filter(is_possible);
@@ -33,7 +33,11 @@ pub fn kinds(server: &Server, request: &PageRequest) -> Vec<(&'static str, &'sta
 }
 
 /// The fields to fill in, and whose they are. A handler supplies what a configured service lacks, such as its recipients.
-fn declared(server: &Server, kind: &'static Kind, essentials: &Essentials) -> (Sort, Vec<OptionField>) {
+fn declared(
+    server: &Server,
+    kind: &'static HandlerKind,
+    essentials: &Essentials,
+) -> (Sort, Vec<OptionField>) {
     let Some(service) = configured(server, kind, essentials) else {
         return (
             essentials.sort,

@@ -4,17 +4,17 @@
 use crate::form::Submission;
 use alert_types::HandlerSpec;
 use api::{ApiError, Server};
-use config::{Change, Config, Shape, Shown, Table};
+use config::{Change, Config, RedactedElement, Shape, Table};
 use console_pages::url::page;
 use engine::{Engine, TaskError};
-use handler::{KINDS, Kind};
+use handler::{HandlerKind, KINDS};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 pub const ENABLED: &str = "enabled";
 
 pub struct Service {
-    pub kind: &'static Kind,
+    pub kind: &'static HandlerKind,
     /// The name of its element; empty unless it is listed.
     pub name: String,
     /// The setting that has that name, if its section is a list.
@@ -25,7 +25,7 @@ pub struct Service {
 }
 
 /// An element without the setting is always enabled.
-fn is_enabled(element: &Shown) -> bool {
+fn is_enabled(element: &RedactedElement) -> bool {
     element.options.get(ENABLED).is_none_or(|enabled| enabled == true)
 }
 
@@ -35,14 +35,15 @@ pub fn enabled(config: &Config) -> Vec<Service> {
     let examples = Config::default().shown();
     let mut services = Vec::new();
     for &kind in KINDS {
-        let Some(elements) = sections.get(kind.table) else { continue };
-        let is_example = |element: &Shown| examples.get(kind.table).is_some_and(|all| all.contains(element));
+        let Some(elements) = sections.get(kind.section) else { continue };
+        let is_example =
+            |element: &RedactedElement| examples.get(kind.section).is_some_and(|all| all.contains(element));
         for element in elements.iter().filter(|element| is_enabled(element) && !is_example(element)) {
             let is_only = elements.len() == 1 && element.options.contains_key(ENABLED);
             services.push(Service {
                 kind,
                 name: element.name.clone(),
-                element_key: config.section(kind.table).and_then(|(section, _)| section.element_key),
+                element_key: config.section(kind.section).and_then(|(section, _)| section.element_key),
                 is_default: is_only || element.options.get("default").is_some_and(|default| default == true),
                 options: element.options.keys().copied().collect(),
             });
@@ -52,26 +53,26 @@ pub fn enabled(config: &Config) -> Vec<Service> {
 }
 
 /// An enabled service of a kind, preferably the one that handlers use by default.
-pub fn of_kind(server: &Server, kind: &Kind) -> Option<Service> {
+pub fn of_kind(server: &Server, kind: &HandlerKind) -> Option<Service> {
     let config = server.engine.configuration().borrow().clone();
-    let all = enabled(&config).into_iter().filter(|service| service.kind.table == kind.table);
+    let all = enabled(&config).into_iter().filter(|service| service.kind.section == kind.section);
     all.max_by_key(|service| service.is_default)
 }
 
-pub fn address(kind: &Kind, name: &str) -> String {
+pub fn address(kind: &HandlerKind, name: &str) -> String {
     page(&["receivers", "service"], &[("kind", kind.name), ("name", name)])
 }
 
 /// Enables a service with these settings, and returns the name of its element.
 pub async fn add(
     submission: &Submission,
-    kind: &Kind,
+    kind: &HandlerKind,
     mut settings: Map<String, Value>,
 ) -> Result<String, ApiError> {
     let config = submission.server.engine.configuration().borrow().clone();
-    let key = config.section(kind.table).and_then(|(section, _)| section.element_key);
+    let key = config.section(kind.section).and_then(|(section, _)| section.element_key);
     let name = key.and_then(|key| settings.get(key)?.as_str()).unwrap_or_default().to_owned();
-    if enabled(&config).iter().any(|service| service.kind.table == kind.table && service.name == name) {
+    if enabled(&config).iter().any(|service| service.kind.section == kind.section && service.name == name) {
         let advice = key.map(|key| format!(", or enter another {key}")).unwrap_or_default();
         return Err(ApiError::Invalid(format!(
             "this service is already configured; delete it first{advice}"
@@ -84,15 +85,15 @@ pub async fn add(
 
     // Of several elements one must be the default, and it stays the one that handlers use now.
     let is_implied = |service: &Service| {
-        service.kind.table == kind.table && service.is_default && service.options.contains(&"default")
+        service.kind.section == kind.section && service.is_default && service.options.contains(&"default")
     };
 
     if let Some(first) = enabled(&config).into_iter().find(is_implied) {
-        submission.actor.change_config(kind.table, Some(&first.name), set("default", true)).await?;
+        submission.actor.change_config(kind.section, Some(&first.name), set("default", true)).await?;
     }
 
     let exists =
-        config.shown().get(kind.table).is_some_and(|all| all.iter().any(|element| element.name == name));
+        config.shown().get(kind.section).is_some_and(|all| all.iter().any(|element| element.name == name));
     let (element, change) = match key {
         Some(key) if !exists => {
             settings.insert(key.to_owned(), name.as_str().into());
@@ -100,7 +101,7 @@ pub async fn add(
         }
         _ => (Some(&*name), Change { set: Some(settings.into_iter().collect()), ..Change::default() }),
     };
-    submission.actor.change_config(kind.table, element, change).await?;
+    submission.actor.change_config(kind.section, element, change).await?;
     Ok(name)
 }
 
@@ -109,10 +110,11 @@ fn set(option: &str, value: bool) -> Change {
 }
 
 /// The settings of a kind's section that a form can have, each with a value of its type.
-pub fn template(kind: &Kind) -> Vec<(&'static config::Field, Value)> {
+pub fn template(kind: &HandlerKind) -> Vec<(&'static config::Field, Value)> {
     let mut config = Config::default();
     let mut sections = config.fields().iter().zip(config.settings_mut());
-    let Some((_, section)) = sections.find(|(field, _)| field.overridable && field.key == kind.table) else {
+    let Some((_, section)) = sections.find(|(field, _)| field.overridable && field.key == kind.section)
+    else {
         return Vec::new();
     };
 
@@ -130,17 +132,17 @@ pub fn template(kind: &Kind) -> Vec<(&'static config::Field, Value)> {
 impl Service {
     pub fn title(&self) -> String {
         if self.name.is_empty() {
-            self.kind.table.to_owned()
+            self.kind.section.to_owned()
         } else {
-            format!("{} {}", self.kind.table, self.name)
+            format!("{} {}", self.kind.section, self.name)
         }
     }
 
     /// With a placeholder for each secret that is set.
     pub fn settings(&self, server: &Server) -> BTreeMap<&'static str, Value> {
         let elements =
-            server.engine.configuration().borrow().shown().remove(self.kind.table).unwrap_or_default();
-        let Some(Shown { mut options, redacted, .. }) =
+            server.engine.configuration().borrow().shown().remove(self.kind.section).unwrap_or_default();
+        let Some(RedactedElement { mut options, redacted, .. }) =
             elements.into_iter().find(|element| element.name == self.name)
         else {
             return BTreeMap::new();
@@ -176,19 +178,19 @@ impl Service {
             .into_iter()
             .collect();
 
-        if self.kind.table == "httppost" {
+        if self.kind.section == "httppost" {
             // Its defaults are examples.
             options.extend([("url".to_owned(), json!("")), ("headers".to_owned(), json!({}))]);
         }
 
-        let result = engine.test_service(self.kind.table, &options).await;
+        let result = engine.test_service(self.kind.section, &options).await;
         result.ok_or("this service has no test")?.map_err(|failure| failure.to_string())
     }
 
     /// Removes an element that the API has added. Any other service is disabled, and loses its overrides.
     pub async fn delete(&self, submission: &Submission) -> Result<(), ApiError> {
         let actor = &submission.actor;
-        let section = self.kind.table;
+        let section = self.kind.section;
         if self.element_key.is_some() {
             let removal = Change { remove: Some(vec![self.name.clone()]), ..Change::default() };
             match actor.change_config(section, None, removal).await {

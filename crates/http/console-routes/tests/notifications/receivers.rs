@@ -107,7 +107,7 @@ async fn every_kind_has_its_forms() {
     for kind in handler::KINDS {
         let form = Form::open(&server, &format!("/console/receivers/new-handler?kind={}", kind.name)).await;
         assert!(form.fields.len() >= 3 + kind.options.len(), "{}", kind.name);
-        if config::Config::default().shown().contains_key(kind.table) {
+        if config::Config::default().shown().contains_key(kind.section) {
             let form =
                 Form::open(&server, &format!("/console/receivers/new-service?kind={}", kind.name)).await;
             assert!(!form.fields.is_empty(), "{}", kind.name);

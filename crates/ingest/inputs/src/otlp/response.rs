@@ -1,6 +1,6 @@
 //! Responses to OTLP requests.
 
-use crate::Written;
+use crate::ConversionStats;
 use prost::Message;
 use serde_json::json;
 
@@ -27,8 +27,7 @@ struct Status {
 }
 
 /// The response in protobuf, which is empty when all data points were accepted.
-#[deprecated = "RENAME protobuf_answer protobuf_response"]
-pub fn protobuf_answer(written: &Written) -> Vec<u8> {
+pub fn protobuf_response(written: &ConversionStats) -> Vec<u8> {
     let partial_success = (written.rejected > 0).then(|| PartialSuccess {
         rejected_data_points: written.rejected.cast_signed(),
         error_message: written.rejection.clone(),
@@ -37,8 +36,7 @@ pub fn protobuf_answer(written: &Written) -> Vec<u8> {
 }
 
 /// The response in JSON.
-#[deprecated = "RENAME json_answer json_response"]
-pub fn json_answer(written: &Written) -> String {
+pub fn json_response(written: &ConversionStats) -> String {
     let rejected = written.rejected.to_string();
     let why = &written.rejection;
     match written.rejected {

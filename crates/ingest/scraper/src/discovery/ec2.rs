@@ -41,7 +41,7 @@ async fn find(region: Arc<Region>) -> Result<Vec<String>, String> {
         if !page.is_empty() {
             parameters.push(("NextToken", &page));
         }
-        let response = region.aws.ask("DescribeInstances", &parameters).await;
+        let response = region.aws.call("DescribeInstances", &parameters).await;
         let response = response.map_err(String::from)?;
         parse(&response, region.port)
     };

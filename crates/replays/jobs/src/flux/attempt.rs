@@ -4,8 +4,8 @@ use super::write_back;
 use catalog::{FluxRun, FluxTask};
 use config::Config;
 use config::tables::Fluxtask;
-use effects::clusters::{Clusters, room};
-use flux::Sent;
+use effects::clusters::{Clusters, response_allowance};
+use flux::PreparedScript;
 use influx::{Cluster, Credentials, Flux, Settings};
 use limits::{Failure, permanent};
 use member::host::Host;
@@ -24,7 +24,7 @@ pub async fn attempt(
 ) -> Result<(), Failure> {
     let config = host.configuration.current.borrow().clone();
     let settings = &config.fluxtask;
-    let sent = flux::sent(&task.flux, &settings.secrets, succeeded).map_err(Failure::Permanent)?;
+    let sent = flux::prepare_script(&task.flux, &settings.secrets, succeeded).map_err(Failure::Permanent)?;
     let clusters = host.effects.influx.load_full();
     let cluster = cluster(&clusters, &config, &sent)?;
     let (org, org_id) = match (&*sent.org, &*sent.org_id) {
@@ -33,13 +33,14 @@ pub async fn attempt(
     };
 
     let executed = async {
-        let written = match &sent.written {
+        let written = match &sent.result_write {
             Some(written) if write_back::is_needed(&cluster).await? => Some(written),
             _ => None,
         };
         let query = written.map_or(&sent.query, |written| &written.query);
         let response = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
-        let mut response = response.with_room(room(&clusters.answers, UNCOUNTED_RESPONSE_BYTES));
+        let mut response =
+            response.with_allowance(response_allowance(&clusters.response_budget, UNCOUNTED_RESPONSE_BYTES));
         let Some(written) = written else { return response.finish().await };
 
         while let Some(series) = response.next().await? {
@@ -57,7 +58,7 @@ pub async fn attempt(
 }
 
 /// The URL or the name of the InfluxDB that runs a script.
-fn target<'a>(settings: &'a Fluxtask, sent: &'a Sent) -> &'a str {
+fn target<'a>(settings: &'a Fluxtask, sent: &'a PreparedScript) -> &'a str {
     let target = if sent.host.is_empty() { &settings.default_influxdb } else { &sent.host };
     target.trim_end_matches('/')
 }
@@ -65,12 +66,12 @@ fn target<'a>(settings: &'a Fluxtask, sent: &'a Sent) -> &'a str {
 /// Identifies the InfluxDB that a script runs on.
 pub fn influxdb(settings: &Fluxtask, script: &str) -> Arc<str> {
     // An invalid script fails before it reaches an InfluxDB.
-    let sent = flux::sent(script, &settings.secrets, None).unwrap_or_default();
+    let sent = flux::prepare_script(script, &settings.secrets, None).unwrap_or_default();
     target(settings, &sent).into()
 }
 
 /// The InfluxDB that the script names, or the configured default.
-fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster, Failure> {
+fn cluster(clusters: &Clusters, config: &Config, sent: &PreparedScript) -> Result<Cluster, Failure> {
     let target = target(&config.fluxtask, sent);
     let credentials = match &*sent.token {
         "" => None,

@@ -2,7 +2,7 @@
 
 use catalog::{FluxLog, FluxRun, FluxStatus};
 use config::Config;
-use effects::clusters::{Named, failure};
+use effects::clusters::{NamedCluster, failure};
 use effects::influx::parts::compress;
 use influx::{Bucket, Cluster, Error, Flux, Series, Write, quote_name, quote_text};
 use limits::{Failure, transient};
@@ -92,7 +92,7 @@ impl Location {
     /// The runs of a task, latest first. Uses InfluxQL on InfluxDB 1.x, which may lack Flux.
     async fn read(
         &self,
-        named: &Named,
+        named: &NamedCluster,
         task: u64,
         run: Option<u64>,
         limit: usize,

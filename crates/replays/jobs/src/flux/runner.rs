@@ -5,7 +5,7 @@ use super::attempt::{attempt, influxdb};
 use super::history::record;
 use super::{new_run, wall};
 use catalog::{Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId};
-use handler::trial::Kind;
+use handler::trial::SideEffectKind;
 use jiff::tz::TimeZone;
 use limits::{Backoff, Failure};
 use member::host::Host;
@@ -258,7 +258,7 @@ async fn execute(
     let mut attempts = 1;
     let mut backoff = ATTEMPT_BACKOFF;
     let gate = host.replicated.deliverer.gate();
-    let is_withheld = gate.withholds(Kind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
+    let is_withheld = gate.withholds(SideEffectKind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
 
     let ended = loop {
         if is_withheld {

@@ -92,7 +92,7 @@ impl Jobs {
         self: Arc<Self>,
         directory: RecordingDirectory,
         id: Name,
-        running: registry::Running,
+        running: registry::JobGuard,
         received: Vec<TaskSelector>,
         past: Duration,
     ) {

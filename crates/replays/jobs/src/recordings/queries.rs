@@ -4,7 +4,7 @@ use super::disk_space::DiskQuota;
 use super::{RecordingView, file_failure, new_id, typed};
 use crate::Jobs;
 use crate::points::Points;
-use crate::registry::{Job, Running};
+use crate::registry::{Job, JobGuard};
 use catalog::{Command, TaskKind};
 use effects::clusters::Clusters;
 use engine::TaskError;
@@ -92,7 +92,7 @@ impl Jobs {
         &self,
         id: String,
         kind: TaskKind,
-    ) -> Result<(RecordingDirectory, Name, Running), TaskError> {
+    ) -> Result<(RecordingDirectory, Name, JobGuard), TaskError> {
         let directory = self.recordings_directory().await?.clone();
         let id = new_id(id);
         let running = self.local.recordings.begin(&id, "recordings")?;
@@ -110,7 +110,7 @@ impl Jobs {
         self: Arc<Self>,
         directory: RecordingDirectory,
         id: Name,
-        running: Running,
+        running: JobGuard,
         queries: Queries,
     ) {
         let recorded = tokio::select! {
@@ -289,7 +289,7 @@ async fn fetch_series(influx: &Clusters, cluster: &str, what: &Influx) -> Result
     let query = || async {
         // The semaphore is never closed.
         let _permit = named.queries.acquire().await;
-        named.ask(what).await
+        named.query(what).await
     };
     past::fetch_series(query).await.map_err(Failure::Transient)
 }

@@ -5,12 +5,12 @@ use super::{RecordingView, file_failure, new_id, unavailable};
 use crate::Jobs;
 use crate::local::WriterMessage;
 use crate::messages::Order;
-use crate::registry::{Job, Running};
+use crate::registry::{Job, JobGuard};
 use catalog::{Command, Recording, Selector, TaskKind};
 use engine::TaskError;
 use limits::{Failure, permanent};
 use member::tap::TAPS_MAX;
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::{Name, Time};
 use pipeline::task::Task;
 use recording::StreamWriter;
@@ -61,7 +61,7 @@ impl Jobs {
         };
 
         // After this, all members forward the points that they receive.
-        self.engine.membership.settle(applied.index, Settled::InForce).await;
+        self.engine.membership.settle(applied.index, SettleStage::InForce).await;
         let job = running.job.clone();
         let written = tokio::task::spawn_blocking(move || write(writer, points, quota, &job));
         tokio::spawn(end(self.weak.clone(), id.clone(), running, written, (begun, stop)));
@@ -148,7 +148,7 @@ pub(super) fn selectors(task: &Task) -> impl Iterator<Item = Selector> {
 async fn end(
     jobs: Weak<Jobs>,
     id: Name,
-    running: Running,
+    running: JobGuard,
     mut written: WriterHandle,
     (begun, stop): (Time, Time),
 ) {

@@ -1,6 +1,6 @@
 //! Queries whose results have the types that the fields were written with, so that they can stand in for a stream.
 
-use effects::clusters::Named;
+use effects::clusters::NamedCluster;
 use limits::Failure;
 use model::{Column, Name, Value};
 use pipeline::nodes::query::response::Series;
@@ -8,7 +8,11 @@ use replay::past;
 use std::collections::BTreeMap;
 
 /// Runs a query that reads one database and retention policy. Rows without a value are left out.
-pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Result<Vec<Series>, Failure> {
+pub async fn query(
+    influx: &NamedCluster,
+    text: &str,
+    (db, rp): (&Name, &Name),
+) -> Result<Vec<Series>, Failure> {
     let select = influxql::parse(text).map_err(Failure::permanent)?;
     let send =
         || async { influx.cluster.query_exact(text, "").await.map(|response| influx.limited(response)) };

@@ -15,7 +15,7 @@ use recording::RecordingDirectory;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use timeline::{Compared, Difference, Plot, Timeline, compare};
+use timeline::{AlertComparison, Difference, Plot, Timeline, compare};
 use tokio::time::timeout;
 
 /// Timeout for waiting behind other trials and recordings.
@@ -54,7 +54,7 @@ impl Comparison {
 
         alerts.sort_by_key(|alert| alert.difference == Difference::Same);
         let mut changes = 0;
-        let within_limit = |alert: &&Compared| {
+        let within_limit = |alert: &&AlertComparison| {
             changes += alert.changes();
             changes <= CHANGES_MAX
         };

@@ -9,8 +9,8 @@ use engine::Engine;
 use line::Precision;
 use model::{Event, Time};
 use offline::plots::Plots;
-use pipeline::node::{Answer, Call, Log, Request, Write};
-use pipeline::nodes::influxdb_out::Refused;
+use pipeline::node::{Call, Log, NodeResponse, Request, Write};
+use pipeline::nodes::influxdb_out::RejectedPoints;
 use pipeline::nodes::{http_post, influxdb_out};
 use replay::World;
 use std::sync::Arc;
@@ -96,22 +96,24 @@ impl World for ReplayWorld {
                 let posted = self.engine.runtime.block_on(self.engine.host.effects.try_post(call));
                 let (status, failure) = posted;
                 let failure = failure.map_or(Ok(()), |(message, pairs)| Err(format!("{message}{pairs}")));
-                (http_post::answer_bytes(status, &[]), failure)
+                (http_post::encode_response(status, &[]), failure)
             }
             Request::Influx { .. } if self.engine.host.effects.withholds(call) => {
-                (influxdb_out::answer_bytes(&Ok(())), Ok(()))
+                (influxdb_out::encode_response(&Ok(())), Ok(()))
             }
             Request::Influx { cluster, what } => {
                 let written =
-                    self.influx().find(cluster).map_err(|why| Refused::all(why.into())).and_then(|named| {
-                        let mut parts = Parts::new(what, 1);
-                        while let Some(part) = parts.current() {
-                            let outcome = self.engine.runtime.block_on(named.write(part));
-                            parts.settle(named, &outcome);
-                        }
-                        parts.outcome()
-                    });
-                (influxdb_out::answer_bytes(&written), written.map_err(|refused| refused.why))
+                    self.influx().find(cluster).map_err(|why| RejectedPoints::all(why.into())).and_then(
+                        |named| {
+                            let mut parts = Parts::new(what, 1);
+                            while let Some(part) = parts.current() {
+                                let outcome = self.engine.runtime.block_on(named.write(part));
+                                parts.settle(named, &outcome);
+                            }
+                            parts.outcome()
+                        },
+                    );
+                (influxdb_out::encode_response(&written), written.map_err(|refused| refused.why))
             }
             // Agent calls go through `call_agent`, and a replay never scales anything.
             Request::Scale { .. } | Request::Agent { .. } => (Vec::new(), Ok(())),
@@ -132,12 +134,12 @@ impl World for ReplayWorld {
         self.agents.call(call, |name| Some((configured.function(name)?.clone(), configured.alive())));
     }
 
-    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
-        let responses = self.job.unless_stopped(self.agents.answers(input_max));
+    fn agent_responses(&mut self, input_max: usize) -> Vec<NodeResponse> {
+        let responses = self.job.unless_stopped(self.agents.responses(input_max));
         self.engine.runtime.block_on(responses).unwrap_or_default()
     }
 
-    fn end_agent(&mut self, node: &str) -> Option<Answer> {
+    fn end_agent(&mut self, node: &str) -> Option<NodeResponse> {
         self.engine.runtime.block_on(self.job.unless_stopped(self.agents.end(node))).flatten()
     }
 }

@@ -7,7 +7,7 @@ use crate::fact::after;
 use crate::notation::cut;
 use crate::probe::{OutputSummary, Range};
 use crate::run::nothing_read;
-use crate::{Fact, Happened, Prepared, What, points};
+use crate::{Fact, Observation, PreparedTask, TaskOutput, points};
 use model::{Event, Level, Name, Time, Value};
 use parking_lot::Mutex;
 use pipeline::Task;
@@ -33,7 +33,7 @@ const CHANGING: [&str; 9] =
 
 struct Search<'a> {
     text: &'a str,
-    prepared: &'a Prepared,
+    prepared: &'a PreparedTask,
     task: &'a Task,
     start: Time,
     /// The measurements of the input. Empty for recordings.
@@ -43,15 +43,15 @@ struct Search<'a> {
 
 pub(super) fn cause(
     text: &str,
-    prepared: &Prepared,
+    prepared: &PreparedTask,
     case: &Case,
     outcome: &Outcome,
-    happened: &[Happened],
+    happened: &[Observation],
 ) -> Option<String> {
     let measurement =
         |(_, line): &'_ (Time, String)| -> usize { cut(cut(line, b' ', false).0, b',', false).0.len() };
     let events = happened.iter().filter_map(|observation| match &observation.what {
-        What::Event(event) => Some(&**event),
+        TaskOutput::Event(event) => Some(&**event),
         _ => None,
     });
 
@@ -497,7 +497,7 @@ impl Search<'_> {
         let place = self.place(node);
 
         let (_, alert) = self.alerts().find(|(at, _)| *at == node)?;
-        if event.previous_level == level && !alert.tells_changes_only() {
+        if event.previous_level == level && !alert.is_state_changes_only() {
             return Some(format!(
                 "{place} notifies for every point that is {level}: .stateChangesOnly() notifies only of changes"
             ));

@@ -1,7 +1,7 @@
 //! The parts of scripts that tests reach.
 
 use super::test::line_of;
-use crate::{Prepared, Script};
+use crate::{PreparedTask, Script};
 use model::Level;
 use pipeline::nodes::alert::Alert;
 use std::any::Any;
@@ -21,7 +21,7 @@ struct Parts {
 }
 
 impl Coverage {
-    pub(super) fn add(&mut self, script: &Script, prepared: &Prepared) {
+    pub(super) fn add(&mut self, script: &Script, prepared: &PreparedTask) {
         let task = &prepared.task;
         let parts = self.0.entry(script.path.clone()).or_default();
         for (at, node) in task.graph.nodes.iter().enumerate() {

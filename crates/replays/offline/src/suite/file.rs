@@ -163,7 +163,7 @@ impl Suite {
         let Reader { clock, zone, files, warnings, spelling, .. } = reader;
         let places = match file.sideload {
             None => Places::Source,
-            Some(Json::String(directory)) => Places::Folder(beside(path, &directory)),
+            Some(Json::String(directory)) => Places::Directory(beside(path, &directory)),
             Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
 

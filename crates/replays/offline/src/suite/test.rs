@@ -7,13 +7,16 @@ use super::file::{Case, QueryResult, Subject, Suite, option};
 use crate::fact::after;
 use crate::input::Source;
 use crate::notation::{Clock, fact};
-use crate::{Columns, Error, Fact, Happened, Prepared, Run, Setup, Watched, What, failures, points, script};
+use crate::{
+    Columns, Error, Fact, Observation, PreparedTask, Run, Setup, TaskOutput, WatchList, failures, points,
+    script,
+};
 use alert_types::Delivery;
 use line::Precision;
 use model::{Column, Event, Level, Name, TagSet, Time, Value};
 use pipeline::Task;
 use pipeline::health::Verdict;
-use pipeline::nodes::query::response::{Recorded, Series};
+use pipeline::nodes::query::response::{RecordedBatch, Series};
 use replay::Times;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -90,7 +93,7 @@ impl Suite {
             Subject::Results(node) => Some(node.clone()),
             _ => None,
         });
-        let watched = Watched { nodes: results.collect(), leaves: false, conditions: true };
+        let watched = WatchList { nodes: results.collect(), leaves: false, conditions: true };
 
         let prepared = script.prepare(&watched).map_err(|wrong| match wrong.diagnostic {
             Some(_) => Error::Script(wrong),
@@ -160,7 +163,11 @@ impl Suite {
     }
 
     /// Returns why the run ended early, and what the task did.
-    fn play(&self, case: &Case, prepared: &Prepared) -> Result<(Option<String>, Vec<Happened>), Error> {
+    fn play(
+        &self,
+        case: &Case,
+        prepared: &PreparedTask,
+    ) -> Result<(Option<String>, Vec<Observation>), Error> {
         let mut happened = Vec::new();
         let timeout = case.timeout.unwrap_or(self.timeout);
         let begun = Instant::now();
@@ -174,7 +181,7 @@ impl Suite {
             ..Setup::default()
         };
 
-        let sink = Box::new(|observation: Happened| {
+        let sink = Box::new(|observation: Observation| {
             happened.push(observation);
             happened.len() < OBSERVATIONS_MAX
         });
@@ -201,7 +208,7 @@ impl Suite {
     }
 
     /// Describes how far a test got before its timeout, and its busiest node.
-    fn too_slow(&self, prepared: &Prepared, timeout: Duration, clock: Time) -> String {
+    fn too_slow(&self, prepared: &PreparedTask, timeout: Duration, clock: Time) -> String {
         format!(
             "it was ended after {timeout:?}, when the clock of the test was at {}: {}. Let less time pass, choose longer \
              intervals, or allow more with timeout: 5m",
@@ -280,7 +287,7 @@ fn query(task: &Task, node: Option<&str>) -> Result<usize, String> {
 }
 
 /// The batches of a query result: one for each measurement and tag set.
-fn batches(result: &QueryResult) -> Vec<Recorded> {
+fn batches(result: &QueryResult) -> Vec<RecordedBatch> {
     let mut series: BTreeMap<String, Series> = BTreeMap::new();
     for point in &result.points {
         let text =
@@ -315,16 +322,16 @@ fn batches(result: &QueryResult) -> Vec<Recorded> {
         for (_, column) in series.fields.iter_mut() {
             column.pad(rows);
         }
-        Recorded { time: result.time, series }
+        RecordedBatch { time: result.time, series }
     };
     series.into_values().map(recorded).collect()
 }
 
 /// The actual facts about a subject.
-pub(super) fn actual(subject: &Subject, happened: &[Happened], task: &Task, clock: Clock) -> Vec<Fact> {
+pub(super) fn actual(subject: &Subject, happened: &[Observation], task: &Task, clock: Clock) -> Vec<Fact> {
     let events = || {
         happened.iter().filter_map(|observation| match &observation.what {
-            What::Event(event) => Some(&**event),
+            TaskOutput::Event(event) => Some(&**event),
             _ => None,
         })
     };
@@ -341,7 +348,7 @@ pub(super) fn actual(subject: &Subject, happened: &[Happened], task: &Task, cloc
         Subject::Deliveries => happened
             .iter()
             .filter_map(|observation| match &observation.what {
-                What::Delivery(delivery) => {
+                TaskOutput::Delivery(delivery) => {
                     Some(Fact { time: Some(observation.time), ..of_delivery(delivery) })
                 }
                 _ => None,
@@ -352,8 +359,8 @@ pub(super) fn actual(subject: &Subject, happened: &[Happened], task: &Task, cloc
             let name: Option<Name> =
                 script::find(&task.graph, node).ok().map(|node| task.names[node].clone());
             let results = happened.iter().filter(|observation| Some(&observation.node) == name.as_ref());
-            let result = |observation: &Happened| match &observation.what {
-                What::Result(fact) => Some(fact.clone()),
+            let result = |observation: &Observation| match &observation.what {
+                TaskOutput::Result(fact) => Some(fact.clone()),
                 _ => None,
             };
             results.filter_map(result).collect()
@@ -361,7 +368,7 @@ pub(super) fn actual(subject: &Subject, happened: &[Happened], task: &Task, cloc
         Subject::Written(place) => {
             let mut facts = Vec::new();
             for observation in happened {
-                if let What::Written { to, precision, lines } = &observation.what
+                if let TaskOutput::Written { to, precision, lines } = &observation.what
                     && to == place
                 {
                     facts.extend(lines.lines().filter_map(|line| written(line, *precision, clock)));

@@ -5,7 +5,7 @@ use crate::key::Key;
 use crate::{Error, codec};
 use alert_types::notification::Urgency;
 use alert_types::silence::Zone;
-use alert_types::{SilenceSpec, Source};
+use alert_types::{InhibitorSource, SilenceSpec};
 use alerting::log::GroupKey;
 use alerting::outbox::Row;
 use alerting::subscription::{Tree, compile_routes};
@@ -19,7 +19,7 @@ fn of_silence(id: Name) -> [Key; 3] {
     [Key::Silence(id.clone()), Key::ZonedSilence(id.clone()), Key::LabelSilence(id)]
 }
 
-fn of_source(Source { task, node, group }: Source) -> Key {
+fn of_source(InhibitorSource { task, node, group }: InhibitorSource) -> Key {
     Key::Inhibitor(task, node, group)
 }
 
@@ -126,7 +126,9 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
             silence(id, false).and_then(|spec| Some(codec::encode(&(spec, spec.zone.as_ref()?))))
         }
         Key::LabelSilence(id) => silence(id, true).map(|spec| codec::encode(&(spec, &spec.zone))),
-        Key::Inhibitor(task, node, group) => filled(holds.inhibitors.of(&Source { task, node, group })),
+        Key::Inhibitor(task, node, group) => {
+            filled(holds.inhibitors.of(&InhibitorSource { task, node, group }))
+        }
         Key::Fading => filled(&*holds.fading),
         Key::Receiver(id) => log.receivers().get(&id).map(codec::encode),
         Key::LogEntry(receiver, group) => log.entries().get(&GroupKey { receiver, group }).map(codec::encode),
@@ -179,7 +181,7 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
             holds.silences.load(SilenceSpec { zone, ..spec }, true);
         }
         Key::Inhibitor(task, node, group) => {
-            _ = holds.inhibitors.set(Source { task, node, group }, decode("an inhibitor", value)?)
+            _ = holds.inhibitors.set(InhibitorSource { task, node, group }, decode("an inhibitor", value)?)
         }
         Key::Fading => {
             for (inhibitor, until) in decode::<Vec<_>>("ended inhibitors", value)? {
@@ -191,9 +193,9 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
             let stored = decode("an entry of the notification log", value)?;
             log.edit(&GroupKey { receiver, group }, |entry| *entry = stored);
         }
-        Key::OutboxEvent(number) => outbox.hold(number, decode("an event", value)?),
+        Key::OutboxEvent(number) => outbox.insert_event(number, decode("an event", value)?),
         Key::Delivery(number) => {
-            if !outbox.place(number, decode("a delivery", value)?) {
+            if !outbox.insert_delivery(number, decode("a delivery", value)?) {
                 return Err(Error::damaged(
                     "a delivery",
                     format!("the event of delivery {number} is missing"),

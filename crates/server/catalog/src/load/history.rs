@@ -3,7 +3,7 @@
 
 use crate::key::Key;
 use crate::{Catalog, Error, codec};
-use alert_types::{Cause, Change, Lost};
+use alert_types::{Cause, Change, LostDelivery};
 use std::collections::BTreeSet;
 
 const BLOCKS_VERSION: u32 = 4;
@@ -12,7 +12,7 @@ const BLOCKS_VERSION: u32 = 4;
 const BLOCK_CHANGES: u64 = 16;
 
 /// Each change with its number. A cause is followed by its `is_acknowledged`.
-pub(crate) type Block = Vec<(u64, Change, Option<(Cause, bool)>, Vec<Lost>)>;
+pub(crate) type Block = Vec<(u64, Change, Option<(Cause, bool)>, Vec<LostDelivery>)>;
 
 fn blocks(numbers: impl Iterator<Item = u64>) -> impl Iterator<Item = Key> {
     BTreeSet::from_iter(numbers.map(|number| number / BLOCK_CHANGES)).into_iter().map(Key::History)

@@ -1,7 +1,7 @@
 //! A catalog with its store, and values for its commands. The tests of `alerting` include this file too.
 
 use alert_types::HandlerSpec;
-use catalog::{Catalog, Command, Dbrp, OutboxLimits, Outcome, Published, Status, Task, TaskKind};
+use catalog::{Catalog, Command, Dbrp, OutboxLimits, Outcome, QueueChanges, Status, Task, TaskKind};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -94,7 +94,7 @@ impl Member {
         }
     }
 
-    pub fn publish(&mut self, events: Vec<Arc<Event>>, limits: OutboxLimits) -> Published {
+    pub fn publish(&mut self, events: Vec<Arc<Event>>, limits: OutboxLimits) -> QueueChanges {
         let now = self.index as i64;
         match self.apply(&Command::PublishEvents { events, now, limits }) {
             Ok(Outcome::Published(published)) => published,

@@ -11,8 +11,7 @@ pub(super) const MEMBERS_MAX: usize = 1024;
 
 /// Another member, as seen from here.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[deprecated = "RENAME Seen DiscoveredMember"]
-pub struct Seen {
+pub struct DiscoveredMember {
     pub about: About,
     /// The cluster it belongs to, empty if to none yet.
     pub cluster: String,
@@ -136,10 +135,10 @@ impl Table {
             .map(|known| (known.card.about.gossip.as_str(), known.since))
     }
 
-    pub fn seen(&self) -> Vec<Seen> {
+    pub fn seen(&self) -> Vec<DiscoveredMember> {
         self.known
             .values()
-            .map(|known| Seen {
+            .map(|known| DiscoveredMember {
                 about: known.card.about.clone(),
                 cluster: known.card.cluster.clone(),
                 alive: known.alive,

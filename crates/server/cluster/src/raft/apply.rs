@@ -16,8 +16,8 @@ use super::types::{
     Entry, LogId, Payload, Response, SnapshotMeta, StoredMembership, Types, from_log_id, membership_from,
     position_of, stored_membership, to_log_id,
 };
-use raft_log::codec::Torn;
-use raft_log::{Committed, Content, EntryId, Membership, Position};
+use raft_log::codec::DecodeError;
+use raft_log::{CommittedEntry, Content, EntryId, Membership, Position};
 
 pub(crate) type Raft = openraft::Raft<Types, Applier>;
 
@@ -115,7 +115,7 @@ impl Applier {
 
 #[derive(Default)]
 struct Batch {
-    entries: Vec<Committed>,
+    entries: Vec<CommittedEntry>,
     responders: Vec<Option<ApplyResponder<Types>>>,
     last: Option<LogId>,
     membership: Option<StoredMembership>,
@@ -134,7 +134,7 @@ impl Batch {
 }
 
 /// Converts an entry of openraft to ours.
-fn committed(entry: Entry) -> Committed {
+fn committed(entry: Entry) -> CommittedEntry {
     let log_id = entry.log_id;
     let content = match entry.payload {
         Payload::Blank => Content::Blank,
@@ -143,13 +143,13 @@ fn committed(entry: Entry) -> Committed {
             Content::Membership(membership_from(Some(log_id), &membership).encode())
         }
     };
-    Committed { id: from_log_id(log_id), content }
+    CommittedEntry { id: from_log_id(log_id), content }
 }
 
 fn membership_of(position: &Position) -> Result<StoredMembership, super::Error> {
     let membership = Membership::decode(&position.membership)?;
     stored_membership(&membership)
-        .map_err(|torn: Torn| super::Error::torn("the membership of saved state", torn))
+        .map_err(|torn: DecodeError| super::Error::torn("the membership of saved state", torn))
 }
 
 pub(crate) fn meta_of(position: &Position) -> Result<SnapshotMeta, super::Error> {

@@ -16,8 +16,7 @@ pub enum Error {
     #[error("this member does not lead group {group}, ask member {leader:?}")]
     NotLeader { group: u64, leader: Option<MemberId> },
     #[error("group {0} has members already and cannot be bootstrapped again")]
-    #[deprecated = "RENAME Founded AlreadyBootstrapped"]
-    Founded(u64),
+    AlreadyBootstrapped(u64),
     #[error("{0}; try again")]
     Retry(String),
     #[error("{0}")]

@@ -196,7 +196,7 @@ fn check_sender(from: MemberId, vote: &Vote) -> PeerResult<()> {
     if speaker == from { Ok(()) } else { Err(format!("member {from} speaks for member {speaker}")) }
 }
 
-fn unreadable(torn: raft_log::codec::Torn) -> String {
+fn unreadable(torn: raft_log::codec::DecodeError) -> String {
     format!("cannot read the request: {torn}")
 }
 

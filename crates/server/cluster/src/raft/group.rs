@@ -49,8 +49,7 @@ pub struct Timing {
     pub election: Range<Duration>,
     /// How long a new commit index may wait to be piggybacked on the next entries. With zero, it is sent to the
     /// followers immediately, in a separate message.
-    #[deprecated = "RENAME patience commit_notice_delay"]
-    pub patience: Duration,
+    pub commit_notice_delay: Duration,
 }
 
 impl Default for Timing {
@@ -58,7 +57,7 @@ impl Default for Timing {
         Timing {
             heartbeat: Duration::from_millis(200),
             election: Duration::from_millis(600)..Duration::from_millis(1000),
-            patience: Duration::ZERO,
+            commit_notice_delay: Duration::ZERO,
         }
     }
 }
@@ -140,7 +139,7 @@ impl Group {
             group,
             spool: spool.clone(),
             silence: options.timing.election.end * 4,
-            commit_notice_delay: options.timing.patience,
+            commit_notice_delay: options.timing.commit_notice_delay,
             pause_max: options.timing.election.end.min(Duration::from_secs(1)),
         };
 
@@ -214,11 +213,12 @@ impl Group {
     /// # Errors
     /// [`Error::AlreadyBootstrapped`] when the group has members already, [`Error::Refused`] when this member
     /// is not among the voters, [`Error::Stopped`].
-    #[deprecated = "RENAME found bootstrap"]
-    pub async fn found(&self, voters: BTreeSet<MemberId>) -> Result<(), Error> {
+    pub async fn bootstrap(&self, voters: BTreeSet<MemberId>) -> Result<(), Error> {
         match self.raft().initialize(voters).await {
             Ok(()) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(Error::Founded(self.number())),
+            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
+                Err(Error::AlreadyBootstrapped(self.number()))
+            }
             Err(RaftError::APIError(error)) => Err(Error::Refused(error.to_string())),
             Err(RaftError::Fatal(fatal)) => Err(self.stopped_by(fatal)),
         }

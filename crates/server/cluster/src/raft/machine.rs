@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use raft_log::{Committed, Position};
+use raft_log::{CommittedEntry, Position};
 
 /// The state machine of one group.
 ///
@@ -19,7 +19,7 @@ pub trait Machine: Send + Sync + 'static {
     /// Applies committed entries, in order, starting after [`Machine::position`], each once in the life of
     /// the process. Returns one response for each entry, which may be empty. A proposal's response goes to its
     /// proposer. The future is dropped if it is pending when the group stops.
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>>;
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>>;
 
     /// Returns the saved state and its position, for a member that lags behind the log, or `None` if nothing
     /// is saved yet. It must be at least as new as [`Machine::position`] and the last installed snapshot.

@@ -9,7 +9,7 @@ use super::error::Error;
 use super::types::{Vote, from_log_id, to_log_id};
 use super::wire::{FromWire, ToWire};
 use raft_log::EntryId;
-use raft_log::codec::{Reader, Torn};
+use raft_log::codec::{DecodeError, Reader};
 
 const FORMAT: u8 = 1;
 
@@ -77,7 +77,7 @@ fn get<T: FromWire>(state: &State, group: u64, mark: Mark, what: &'static str) -
     let Some(value) = state.get(Family::Raft, &key(group, mark))? else {
         return Ok(None);
     };
-    let read = || -> Result<T, Torn> {
+    let read = || -> Result<T, DecodeError> {
         let mut reader = Reader::new(value.into());
         reader.version(FORMAT)?;
         let value = T::read(&mut reader)?;

@@ -83,8 +83,7 @@ impl Group {
     ///
     /// # Errors
     /// As [`Group::read_index`].
-    #[deprecated = "RENAME has_let_go has_removed"]
-    pub async fn has_let_go(&self, id: MemberId) -> Result<bool, ProposeError> {
+    pub async fn has_removed(&self, id: MemberId) -> Result<bool, ProposeError> {
         self.read_index().await?;
         let belongs = move |state: &openraft::RaftState<Types>| {
             let members = &state.membership_state;

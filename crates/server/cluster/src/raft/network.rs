@@ -26,7 +26,7 @@ use super::types::{AppendRequest, AppendResult, RpcError, Types, Vote};
 use super::wire::{self, Offer, TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use crate::carrier::{Carrier, CarryError, MemberId, Topic, kind};
 use raft_log::Position;
-use raft_log::codec::Torn;
+use raft_log::codec::DecodeError;
 
 /// Size of a snapshot's frames.
 const FRAME_BYTES: usize = 1 << 20;
@@ -134,7 +134,7 @@ enum Failure {
     #[error(transparent)]
     Carry(#[from] CarryError),
     #[error("the response cannot be read: {0}")]
-    Torn(#[from] Torn),
+    Torn(#[from] DecodeError),
 }
 
 fn unreachable(error: &(impl std::error::Error + 'static)) -> RpcError {

@@ -1,7 +1,7 @@
 //! Converts openraft's entries to and from records of the segment log.
 
 use bytes::Bytes;
-use raft_log::codec::{Encode, Torn};
+use raft_log::codec::{DecodeError, Encode};
 use raft_log::record::{BLANK, Body, HEADER, MEMBERSHIP, PROPOSAL, RECORD_KIND, header};
 
 use super::types::{Entry, Payload, entry, from_log_id, membership_from, membership_to};
@@ -34,7 +34,7 @@ pub(crate) fn body(payload: &Payload) -> (u8, u8, Bytes) {
     }
 }
 
-pub(crate) fn payload(body: Body) -> Result<Payload, Torn> {
+pub(crate) fn payload(body: Body) -> Result<Payload, DecodeError> {
     Ok(match body {
         Body::Blank => Payload::Blank,
         Body::Proposal(proposal) => Payload::Normal(proposal.into()),
@@ -42,7 +42,7 @@ pub(crate) fn payload(body: Body) -> Result<Payload, Torn> {
     })
 }
 
-pub(crate) fn read(record: store::Entry) -> Result<Entry, Torn> {
+pub(crate) fn read(record: store::Entry) -> Result<Entry, DecodeError> {
     let (id, body) = raft_log::record::read(record)?;
     Ok(entry(id, payload(body)?))
 }

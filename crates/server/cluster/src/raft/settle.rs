@@ -27,7 +27,7 @@ pub fn adopt(state: &State, me: MemberId, group: u64, index: u64) -> Result<Posi
     let id = EntryId { term: 1, index };
     let vote = Vote::new_committed(1, me);
     match marks::vote(state, group)? {
-        Some(before) if before != vote => return Err(Error::Founded(group)),
+        Some(before) if before != vote => return Err(Error::AlreadyBootstrapped(group)),
         Some(_) => {}
         None => marks::save_vote(state, group, &vote)?,
     }

@@ -18,7 +18,7 @@ use super::marks::Marks;
 use super::settle::settle;
 use super::spool::Spool;
 use super::types::Types;
-use raft_log::{Committed, Content, EntryId, Membership, Position};
+use raft_log::{CommittedEntry, Content, EntryId, Membership, Position};
 
 const GROUP: u64 = 7;
 
@@ -48,7 +48,7 @@ impl Machine for Place {
         self.position.clone()
     }
 
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         let responses = entries.iter().map(|_| Bytes::new()).collect();
         for entry in entries {
             if let Content::Membership(membership) = entry.content {
@@ -312,7 +312,7 @@ fn a_group_is_adopted_once() {
     let position = super::adopt(&state, 3, GROUP, 41).unwrap();
     assert_eq!(position.id, EntryId { term: 1, index: 41 });
     assert_eq!(super::adopt(&state, 3, GROUP, 41).unwrap(), position);
-    assert!(matches!(super::adopt(&state, 4, GROUP, 41), Err(super::Error::Founded(GROUP))));
+    assert!(matches!(super::adopt(&state, 4, GROUP, 41), Err(super::Error::AlreadyBootstrapped(GROUP))));
 }
 
 #[tokio::test]
@@ -327,14 +327,16 @@ async fn a_full_disk_is_waited_for_and_a_broken_one_is_not() {
     assert_eq!(fault.retry_while_disk_full(GROUP, "try", attempt).await.unwrap(), 2);
     assert_eq!((fault.stalled(), fault.text()), (None, None));
 
-    let broken: Result<(), _> =
-        fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(store::Error::Closed.into()))).await;
+    let broken: Result<(), _> = fault
+        .retry_while_disk_full(GROUP, "try", || std::future::ready(Err(store::Error::Closed.into())))
+        .await;
     assert!(broken.is_err());
     assert!(fault.text().unwrap().starts_with("cannot try: "));
 
     // A group that stops does not wait for space.
     fault.stop();
-    let stopped: Result<(), _> = fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(full()))).await;
+    let stopped: Result<(), _> =
+        fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(full()))).await;
     assert!(stopped.is_err());
     assert!(fault.stalled().unwrap().contains("/full"));
 }

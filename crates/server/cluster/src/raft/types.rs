@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::carrier::MemberId;
-use raft_log::codec::Torn;
+use raft_log::codec::DecodeError;
 use raft_log::{EntryId, Membership, Position, Proposal};
 
 openraft::declare_raft_types!(
@@ -105,7 +105,9 @@ pub(crate) fn membership_from(
     }
 }
 
-pub(crate) fn membership_to(membership: &Membership) -> Result<openraft::Membership<MemberId, ()>, Torn> {
+pub(crate) fn membership_to(
+    membership: &Membership,
+) -> Result<openraft::Membership<MemberId, ()>, DecodeError> {
     // openraft's default membership has no voters, which `Membership::new` refuses.
     if membership.voters.is_empty() && membership.learners.is_empty() {
         return Ok(openraft::Membership::default());
@@ -113,10 +115,10 @@ pub(crate) fn membership_to(membership: &Membership) -> Result<openraft::Members
     let voters = membership.voters.iter().flatten();
     let all: BTreeSet<MemberId> = membership.learners.iter().chain(voters).copied().collect();
     openraft::Membership::new(membership.voters.clone(), all)
-        .map_err(|_| Torn::Wrong("a membership has no voters"))
+        .map_err(|_| DecodeError::Wrong("a membership has no voters"))
 }
 
-pub(crate) fn stored_membership(membership: &Membership) -> Result<StoredMembership, Torn> {
+pub(crate) fn stored_membership(membership: &Membership) -> Result<StoredMembership, DecodeError> {
     Ok(StoredMembership::new(membership.id.map(to_log_id), membership_to(membership)?))
 }
 

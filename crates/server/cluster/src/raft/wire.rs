@@ -6,7 +6,7 @@ use raft_log::record::Body;
 
 use super::record;
 use super::types::{AppendRequest, AppendResult, Entry, LogId, Types, Vote, entry, from_log_id, to_log_id};
-use raft_log::codec::{Decode, Encode, Reader, Torn, put_len};
+use raft_log::codec::{Decode, DecodeError, Encode, Reader, put_len};
 use raft_log::{EntryId, Membership, Position};
 
 /// The version of all messages here.
@@ -45,7 +45,7 @@ pub(crate) trait ToWire {
 
 /// The inverse of [`ToWire`].
 pub(crate) trait FromWire: Sized {
-    fn read(reader: &mut Reader) -> Result<Self, Torn>;
+    fn read(reader: &mut Reader) -> Result<Self, DecodeError>;
 }
 
 pub(crate) fn encode(message: &impl ToWire) -> Bytes {
@@ -55,7 +55,7 @@ pub(crate) fn encode(message: &impl ToWire) -> Bytes {
     out.into()
 }
 
-pub(crate) fn decode<T: FromWire>(bytes: Bytes) -> Result<T, Torn> {
+pub(crate) fn decode<T: FromWire>(bytes: Bytes) -> Result<T, DecodeError> {
     let mut reader = Reader::new(bytes);
     reader.version(VERSION)?;
     let message = T::read(&mut reader)?;
@@ -84,7 +84,7 @@ pub(crate) fn encode_append(number: u64, request: &AppendRequest) -> Bytes {
 }
 
 impl FromWire for Append {
-    fn read(reader: &mut Reader) -> Result<Append, Torn> {
+    fn read(reader: &mut Reader) -> Result<Append, DecodeError> {
         let number = u64::decode_from(reader)?;
         let vote = Vote::read(reader)?;
         let prev_log_id: Option<LogId> = Option::read(reader)?;
@@ -97,20 +97,20 @@ impl FromWire for Append {
             let entry = take_entry(reader)?;
             let expected = before.map_or(Some(0), |before| before.index().checked_add(1));
             if expected != Some(entry.log_id.index()) || before > Some(entry.log_id) {
-                return Err(Torn::Wrong("the entries are not consecutive"));
+                return Err(DecodeError::Wrong("the entries are not consecutive"));
             }
             before = Some(entry.log_id);
             entries.push(entry);
         }
 
         if before.is_some_and(|last| last.committed_leader_id().term > vote.leader_id.term) {
-            return Err(Torn::Wrong("an entry is newer than the leader that sends it"));
+            return Err(DecodeError::Wrong("an entry is newer than the leader that sends it"));
         }
         Ok(Append { number, request: AppendRequest { vote, prev_log_id, entries, leader_commit } })
     }
 }
 
-fn take_entry(reader: &mut Reader) -> Result<Entry, Torn> {
+fn take_entry(reader: &mut Reader) -> Result<Entry, DecodeError> {
     let id = EntryId::decode_from(reader)?;
     let content = u8::decode_from(reader)?;
     let kind = u8::decode_from(reader)?;
@@ -139,13 +139,13 @@ impl ToWire for AppendResponse {
 }
 
 impl FromWire for AppendResponse {
-    fn read(reader: &mut Reader) -> Result<AppendResponse, Torn> {
+    fn read(reader: &mut Reader) -> Result<AppendResponse, DecodeError> {
         let number = u64::decode_from(reader)?;
         let result = match u8::decode_from(reader)? {
             0 => Ok(Option::read(reader)?),
             1 => Err(StreamAppendError::Conflict(LogId::read(reader)?)),
             2 => Err(StreamAppendError::HigherVote(Vote::read(reader)?)),
-            _ => return Err(Torn::Wrong("a response of an unknown kind")),
+            _ => return Err(DecodeError::Wrong("a response of an unknown kind")),
         };
         Ok(AppendResponse { number, result })
     }
@@ -160,7 +160,7 @@ impl ToWire for Vote {
 }
 
 impl FromWire for Vote {
-    fn read(reader: &mut Reader) -> Result<Vote, Torn> {
+    fn read(reader: &mut Reader) -> Result<Vote, DecodeError> {
         let term = u64::decode_from(reader)?;
         let member = u64::decode_from(reader)?;
         Ok(if bool::decode_from(reader)? {
@@ -178,7 +178,7 @@ impl ToWire for LogId {
 }
 
 impl FromWire for LogId {
-    fn read(reader: &mut Reader) -> Result<LogId, Torn> {
+    fn read(reader: &mut Reader) -> Result<LogId, DecodeError> {
         EntryId::decode_from(reader).map(to_log_id)
     }
 }
@@ -190,7 +190,7 @@ impl ToWire for Option<LogId> {
 }
 
 impl FromWire for Option<LogId> {
-    fn read(reader: &mut Reader) -> Result<Option<LogId>, Torn> {
+    fn read(reader: &mut Reader) -> Result<Option<LogId>, DecodeError> {
         Ok(Option::<EntryId>::decode_from(reader)?.map(to_log_id))
     }
 }
@@ -204,7 +204,7 @@ impl ToWire for VoteRequest {
 }
 
 impl FromWire for VoteRequest {
-    fn read(reader: &mut Reader) -> Result<VoteRequest, Torn> {
+    fn read(reader: &mut Reader) -> Result<VoteRequest, DecodeError> {
         let mut request = VoteRequest::new(Vote::read(reader)?, Option::read(reader)?);
         request.leadership_transfer = bool::decode_from(reader)?;
         Ok(request)
@@ -220,7 +220,7 @@ impl ToWire for VoteResponse {
 }
 
 impl FromWire for VoteResponse {
-    fn read(reader: &mut Reader) -> Result<VoteResponse, Torn> {
+    fn read(reader: &mut Reader) -> Result<VoteResponse, DecodeError> {
         let vote = Vote::read(reader)?;
         let last = Option::read(reader)?;
         Ok(VoteResponse::new(vote, last, bool::decode_from(reader)?))
@@ -236,7 +236,7 @@ impl ToWire for TransferRequest {
 }
 
 impl FromWire for TransferRequest {
-    fn read(reader: &mut Reader) -> Result<TransferRequest, Torn> {
+    fn read(reader: &mut Reader) -> Result<TransferRequest, DecodeError> {
         Ok(TransferRequest::new(Vote::read(reader)?, u64::decode_from(reader)?, Option::read(reader)?))
     }
 }
@@ -260,7 +260,7 @@ impl ToWire for TransferResponse {
 }
 
 impl FromWire for TransferResponse {
-    fn read(reader: &mut Reader) -> Result<TransferResponse, Torn> {
+    fn read(reader: &mut Reader) -> Result<TransferResponse, DecodeError> {
         Ok(match u8::decode_from(reader)? {
             0 => Ok(()),
             1 => Err(TransferLeaderError::VoteChanged {
@@ -271,7 +271,7 @@ impl FromWire for TransferResponse {
                 expected: Option::read(reader)?,
                 actual: Option::read(reader)?,
             }),
-            _ => return Err(Torn::Wrong("a response of an unknown kind")),
+            _ => return Err(DecodeError::Wrong("a response of an unknown kind")),
         })
     }
 }
@@ -284,14 +284,14 @@ impl ToWire for Offer {
 }
 
 impl FromWire for Offer {
-    fn read(reader: &mut Reader) -> Result<Offer, Torn> {
+    fn read(reader: &mut Reader) -> Result<Offer, DecodeError> {
         let vote = Vote::read(reader)?;
         let position = Position::decode_from(reader)?;
         if position.id.term > vote.leader_id.term {
-            return Err(Torn::Wrong("a snapshot is newer than the leader that sends it"));
+            return Err(DecodeError::Wrong("a snapshot is newer than the leader that sends it"));
         }
         if Membership::decode(&position.membership).is_err() {
-            return Err(Torn::Wrong("the membership of a snapshot"));
+            return Err(DecodeError::Wrong("the membership of a snapshot"));
         }
         Ok(Offer { vote, position })
     }
@@ -314,11 +314,11 @@ pub(crate) fn encode_end(bytes: u64) -> Bytes {
     out.into()
 }
 
-pub(crate) fn decode_piece(frame: Bytes) -> Result<Piece, Torn> {
+pub(crate) fn decode_piece(frame: Bytes) -> Result<Piece, DecodeError> {
     let mut reader = Reader::new(frame);
     match u8::decode_from(&mut reader)? {
         PIECE_DATA => Ok(Piece::Data(reader.rest())),
         PIECE_END => u64::decode_from(&mut reader).map(Piece::End),
-        _ => Err(Torn::Wrong("a frame of an unknown kind")),
+        _ => Err(DecodeError::Wrong("a frame of an unknown kind")),
     }
 }

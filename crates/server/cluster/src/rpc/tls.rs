@@ -1,7 +1,7 @@
 //! Mutual TLS with certificates from files, which are loaded again when they change.
 
 use super::Error;
-use files::certificates::{self, Reloading};
+use files::certificates::{self, Reloader};
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -31,11 +31,11 @@ pub struct Configs {
     pub client: Arc<ClientConfig>,
 }
 
-pub type Tls = Reloading<Configs, Error>;
+pub type Tls = Reloader<Configs, Error>;
 
 pub fn load(files: TlsFiles) -> Result<Tls, Error> {
     let paths = vec![files.ca.clone(), files.cert.clone(), files.key.clone()];
-    Reloading::new("the peer port", paths, move || configs(&files))
+    Reloader::new("the peer port", paths, move || configs(&files))
 }
 
 fn configs(files: &TlsFiles) -> Result<Configs, Error> {

@@ -37,7 +37,7 @@ pub struct Life {
 pub fn timing() -> Timing {
     let heartbeat = Duration::from_millis(20);
     let election = Duration::from_millis(100);
-    Timing { heartbeat, election: election..election * 2, patience: heartbeat / 4 }
+    Timing { heartbeat, election: election..election * 2, commit_notice_delay: heartbeat / 4 }
 }
 
 impl Member {

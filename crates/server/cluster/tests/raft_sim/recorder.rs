@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use cluster::MemberId;
-use cluster::raft::{Committed, Content, EntryId, Machine, Membership, Position, SnapshotSource};
+use cluster::raft::{CommittedEntry, Content, EntryId, Machine, Membership, Position, SnapshotSource};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
@@ -101,7 +101,7 @@ impl Recorder {
         Arc::clone(&self.applied)
     }
 
-    fn take(&mut self, entry: Committed) -> Bytes {
+    fn take(&mut self, entry: CommittedEntry) -> Bytes {
         let proposed = match entry.content {
             Content::Blank => None,
             Content::Proposal(proposal) => {
@@ -137,7 +137,7 @@ impl Machine for Recorder {
         self.disk.load().map(|(position, _)| position)
     }
 
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         Box::pin(async move { Ok(entries.into_iter().map(|entry| self.take(entry)).collect()) })
     }
 

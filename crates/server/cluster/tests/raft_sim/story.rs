@@ -43,7 +43,7 @@ impl Story {
             member.start().await;
         }
 
-        story.members[0].group().unwrap().found((1..=count).collect()).await.unwrap();
+        story.members[0].group().unwrap().bootstrap((1..=count).collect()).await.unwrap();
         story
     }
 

@@ -21,12 +21,12 @@ async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>)
         // No leader is to change because the machine is busy.
         let heartbeat = Duration::from_millis(50);
         let election = Duration::from_secs(2)..Duration::from_secs(4);
-        member.timing = Timing { heartbeat, election, patience: Duration::ZERO };
+        member.timing = Timing { heartbeat, election, commit_notice_delay: Duration::ZERO };
         member.start().await;
     }
 
     let leader = members[0].group().unwrap();
-    leader.found(voters.into_iter().collect()).await.unwrap();
+    leader.bootstrap(voters.into_iter().collect()).await.unwrap();
 
     // The configuration, and the first entry of the leader.
     assert!(leader.wait_applied(1, LIMIT).await, "{:?}", leader.status());

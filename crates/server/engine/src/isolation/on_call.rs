@@ -3,7 +3,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::{Catalog, Command, User};
 use limits::Failure;
 use member::wire;
@@ -32,7 +32,7 @@ impl Engine {
     pub async fn ready_for_on_call(&self) -> Result<(), status::ClusterError> {
         let will_isolate = self
             .options()
-            .alone
+            .isolation
             .as_ref()
             .and_then(|isolation| isolation.after)
             .is_some_and(|after| after < ISOLATION_TIMEOUT);
@@ -126,7 +126,7 @@ impl Engine {
 }
 
 /// False if the acknowledged level has ended on either side, even if the alert has reached it again.
-fn still_applies(selected: &Selected, isolated: &Catalog, cluster: &Catalog) -> bool {
+fn still_applies(selected: &SelectedAlert, isolated: &Catalog, cluster: &Catalog) -> bool {
     let [mut in_isolation, mut in_cluster] = [isolated, cluster].map(|side| {
         side.alerting()
             .topics

@@ -12,7 +12,7 @@ use member::fork::Begin;
 use member::host::Host;
 use member::interruption::Backfilling;
 use member::membership::WriteTarget;
-use member::wire::Settled;
+use member::wire::SettleStage;
 use shard::entry::group;
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -218,7 +218,7 @@ impl Engine {
     async fn wait_until_published(&self) -> bool {
         let started = Instant::now();
         let applied = *self.host.replicated.applied.borrow();
-        while !self.membership.settle(applied, Settled::Published).await {
+        while !self.membership.settle(applied, SettleStage::Published).await {
             if started.elapsed() > SETTLE_TIMEOUT {
                 return false;
             }

@@ -4,8 +4,8 @@ use super::previous_run::PreviousRun;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var, task_bytes};
-use member::wire::Applied;
-use pipeline::compile::Compiled;
+use member::wire::AppliedCommand;
+use pipeline::compile::CompiledScript;
 use pipeline::nodes::udf::data::Functions;
 use shard::definition::compile_script;
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ pub(super) struct ScriptInfo {
 }
 
 impl ScriptInfo {
-    pub fn of((task_type, compiled): (TaskType, Compiled)) -> ScriptInfo {
+    pub fn of((task_type, compiled): (TaskType, CompiledScript)) -> ScriptInfo {
         let kind = match task_type {
             TaskType::Stream => TaskKind::Stream,
             TaskType::Batch => TaskKind::Batch,
@@ -297,7 +297,7 @@ fn task(id: &str, new: NewTask, checked: ScriptInfo) -> catalog::Task {
     }
 }
 
-fn stored(applied: Applied) -> Result<catalog::Task, TaskError> {
+fn stored(applied: AppliedCommand) -> Result<catalog::Task, TaskError> {
     applied.task.ok_or_else(|| {
         TaskError::Unavailable("someone else made a concurrent change: review it and try again".into())
     })

@@ -5,7 +5,7 @@
 use crate::engine::Engine;
 use alerting::Topic;
 use catalog::{Catalog, Command, Status, Task};
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::Name;
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -84,7 +84,7 @@ pub(super) fn open_topics(catalog: &Catalog, task: &str) -> Vec<Name> {
 
 async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
     while let Some(engine) = engine.upgrade() {
-        if !engine.membership.settle(index, Settled::Published).await {
+        if !engine.membership.settle(index, SettleStage::Published).await {
             drop(engine);
             tokio::time::sleep(RETRY_DELAY).await;
             continue;

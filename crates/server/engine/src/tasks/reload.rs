@@ -7,7 +7,7 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, Status};
 use member::host::SETTLE_TIMEOUT;
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::Name;
 use pipeline::reload::kept_nodes;
 use pipeline::task::{AlertTopics, Task};
@@ -16,8 +16,7 @@ use std::sync::Arc;
 
 /// The stateful nodes of a task that was reloaded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated = "RENAME Reloaded ReloadSummary"]
-pub struct Reloaded {
+pub struct ReloadSummary {
     /// Nodes that keep their state.
     pub kept: Vec<Name>,
     /// Nodes that start from scratch.
@@ -27,7 +26,7 @@ pub struct Reloaded {
 impl Engine {
     /// Runs a task with its current definition, even if it is disabled. With `reset` all nodes start from scratch. If the new
     /// definition cannot start, a running task continues with the old one, and its error says so.
-    pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, TaskError> {
+    pub async fn reload_task(&self, id: &str, reset: bool) -> Result<ReloadSummary, TaskError> {
         // A member that has just started does not know yet which tasks run, and would reset their state.
         self.ready().await.map_err(TaskError::unavailable)?;
         let guard = self.changing.lock().await;
@@ -40,7 +39,9 @@ impl Engine {
             self.update_task(id, status(Status::Disabled)).await?;
             self.update_task(id, status(Status::Enabled)).await?;
             let now = self.host.router.task(id);
-            return Ok(now.map(|now| Reloaded::of(&now, &vec![None; now.names.len()])).unwrap_or_default());
+            return Ok(now
+                .map(|now| ReloadSummary::of(&now, &vec![None; now.names.len()]))
+                .unwrap_or_default());
         };
 
         let now = match self.try_start(&task, PreviousRun::Defined(&before)).await {
@@ -52,7 +53,7 @@ impl Engine {
             }
         };
         self.leave_topics(&before, &now);
-        Ok(Reloaded::of(&now, &kept_nodes(&before, &now)))
+        Ok(ReloadSummary::of(&now, &kept_nodes(&before, &now)))
     }
 
     /// Restarts the running tasks that have one of these nodes with the current configuration. They keep their definition and
@@ -121,7 +122,7 @@ impl Engine {
         let id = now.id.clone();
         tokio::spawn(async move {
             while let Some(engine) = engine.upgrade() {
-                if engine.membership.settle(index, Settled::Published).await {
+                if engine.membership.settle(index, SettleStage::Published).await {
                     engine.close_left(&id, commands).await;
                     return;
                 }
@@ -183,8 +184,8 @@ pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
     moved.map(|(from, to)| (from.into(), to.into())).collect()
 }
 
-impl Reloaded {
-    pub(super) fn of(task: &Task, kept: &[Option<usize>]) -> Reloaded {
+impl ReloadSummary {
+    pub(super) fn of(task: &Task, kept: &[Option<usize>]) -> ReloadSummary {
         let mut summary = Self::default();
         for ((node, name), predecessor) in task.graph.nodes.iter().zip(&task.names).zip(kept) {
             if !node.definition.is_stateful() {

@@ -1,6 +1,6 @@
 //! Templates: scripts that tasks share. A change of a template changes all of its tasks, or nothing.
 
-use super::Reloaded;
+use super::ReloadSummary;
 use super::change::{ScriptInfo, require_script};
 use super::previous_run::{PreviousRun, not_started};
 use crate::engine::Engine;
@@ -9,7 +9,7 @@ use catalog::{
     Command, Dbrp, Rejection, Status, TaskKind, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
     Var, task_bytes,
 };
-use member::wire::Settled;
+use member::wire::SettleStage;
 use model::Name;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reload::kept_nodes;
@@ -67,7 +67,7 @@ impl Engine {
         id: &str,
         new_id: Option<String>,
         script: Option<String>,
-    ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), TaskError> {
+    ) -> Result<(Arc<Template>, Vec<(Name, ReloadSummary)>), TaskError> {
         self.update_template_with_vars(id, new_id, script, &BTreeMap::new()).await
     }
 
@@ -79,7 +79,7 @@ impl Engine {
         new_id: Option<String>,
         script: Option<String>,
         vars: &BTreeMap<String, BTreeMap<String, Var>>,
-    ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), TaskError> {
+    ) -> Result<(Arc<Template>, Vec<(Name, ReloadSummary)>), TaskError> {
         self.ready().await.map_err(TaskError::unavailable)?;
         let _guard = self.changing.lock().await;
         self.wait_for_runs().await?;
@@ -135,13 +135,13 @@ impl Engine {
                 .await?;
         }
 
-        self.membership.settle(index, Settled::InForce).await;
+        self.membership.settle(index, SettleStage::InForce).await;
         let mut reloaded = Vec::new();
         for Restart { before, now } in restarts {
             let kept = before
                 .as_ref()
                 .map_or_else(|| vec![None; now.names.len()], |before| kept_nodes(before, &now));
-            reloaded.push((now.id.clone(), Reloaded::of(&now, &kept)));
+            reloaded.push((now.id.clone(), ReloadSummary::of(&now, &kept)));
 
             if let Some(before) = before {
                 self.leave_topics(&before, &now);

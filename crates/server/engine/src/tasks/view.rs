@@ -1,14 +1,14 @@
 //! A task as the API shows it: its definition, status, graph and statistics.
 
 use crate::engine::Engine;
-use alert_types::{Change, Lost};
+use alert_types::{Change, LostDelivery};
 use catalog::Status;
 use member::host::queries::{GetEndpoint, GetEndpointBytes, GetTaskStats};
 use member::membership::Responses;
 use member::task_stats::TaskStats;
 use model::Row;
 use pipeline::edge::EdgeKind;
-use pipeline::graph::{DotView, Figures};
+use pipeline::graph::{DotView, GraphStats};
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reasons::Reason;
 use pipeline::stats::NodeStats;
@@ -34,7 +34,7 @@ pub struct TaskView {
     /// The user-defined functions that scripts can use here.
     pub functions: Functions,
     /// Its latest undelivered alerts. Empty in lists of tasks.
-    pub lost: Vec<(Change, Lost)>,
+    pub lost: Vec<(Change, LostDelivery)>,
     /// The statistics of its nodes over all members. With `None`, the local ones of `running` apply.
     gathered: Option<Vec<NodeStats>>,
     /// The first shard in which it failed, and why.
@@ -199,7 +199,7 @@ struct DotStats<'a> {
     task: &'a Task,
 }
 
-impl Figures for DotStats<'_> {
+impl GraphStats for DotStats<'_> {
     fn throughput(&self) -> String {
         let messages = match self.task.graph.nodes[0].provides {
             EdgeKind::Stream => "points",
@@ -230,7 +230,7 @@ impl Engine {
     }
 
     /// The latest alerts of a task that did not arrive.
-    fn lost_alerts(&self, task: &str) -> Vec<(Change, Lost)> {
+    fn lost_alerts(&self, task: &str) -> Vec<(Change, LostDelivery)> {
         let catalog = self.catalog();
         let of_task = catalog.history().with_losses().filter(|(_, change, _)| *change.task == *task);
         let lost =

@@ -209,7 +209,7 @@ fn a_delayed_repeat_does_not_undo_a_resolve() {
             fleet(&members, 0..4, |host, second| format!("m,host=h{host} v=99 {second}")).await;
 
             let firing = members[0].ask(async |engine| {
-                let selected = |host| alerting::record::Selected {
+                let selected = |host| alerting::record::SelectedAlert {
                     topic: "cost".into(),
                     id: format!("m:host=h{host}").into(),
                     task: None,

@@ -4,7 +4,7 @@ use super::network::{Cards, SimNetwork};
 use cluster::MemberId;
 use cluster::gossip::About;
 use cluster::raft::Timing;
-use engine::{Alone, ClusterOptions, Engine, Options};
+use engine::{ClusterOptions, Engine, IsolationOptions, Options};
 use futures::FutureExt;
 use model::Time;
 use parking_lot::Mutex;
@@ -26,7 +26,7 @@ pub const SHARDS: u32 = 2;
 const TIMING: Timing = Timing {
     heartbeat: Duration::from_millis(250),
     election: Duration::from_millis(500)..Duration::from_millis(900),
-    patience: Duration::from_millis(10),
+    commit_notice_delay: Duration::from_millis(10),
 };
 
 /// Settings and network, shared by all members of a simulated cluster.
@@ -306,7 +306,7 @@ impl Member {
         options.server.cluster_id = uuid::Uuid::from_u64_pair(1, self.id).to_string();
         options.cluster = (!self.cluster.is_standalone()).then(|| self.cluster_options(uuid));
 
-        options.alone = self.cluster.isolate_after.map(|after| Alone {
+        options.isolation = self.cluster.isolate_after.map(|after| IsolationOptions {
             after: Some(after),
             log_bytes_max: 1 << 30,
             options: Arc::new(move |data_dir| Ok(options_in(data_dir.path(), sync))),

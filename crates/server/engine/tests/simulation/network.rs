@@ -3,7 +3,7 @@
 use super::coverage::Path;
 use bytes::Bytes;
 use cluster::carrier::kind;
-use cluster::gossip::{self, About, Seen};
+use cluster::gossip::{self, About, DiscoveredMember};
 use cluster::rpc::{self, Address, Names, ServerStats};
 use cluster::{Carrier, CarryError, Frames, MemberId, Network, Receiver, Topic};
 use futures::FutureExt;
@@ -44,7 +44,7 @@ pub struct SimNetwork {
     net: Net,
     cards: Cards,
     me: MemberId,
-    seen: Mutex<Vec<Seen>>,
+    seen: Mutex<Vec<DiscoveredMember>>,
     /// Removed members, with the start times of their processes.
     forgotten: Mutex<BTreeSet<(MemberId, i64)>>,
     changes: watch::Sender<u64>,
@@ -104,7 +104,7 @@ impl SimNetwork {
             if alive || before.is_some() {
                 let about = about.clone();
                 let cluster = cluster.clone();
-                now.push(Seen { about, cluster, alive, left: false, since });
+                now.push(DiscoveredMember { about, cluster, alive, left: false, since });
             }
         }
 
@@ -156,7 +156,7 @@ impl Network for SimNetwork {
 
     fn retry_now(&self, _: MemberId) {}
 
-    fn seen(&self) -> Vec<Seen> {
+    fn seen(&self) -> Vec<DiscoveredMember> {
         self.seen.lock().clone()
     }
 

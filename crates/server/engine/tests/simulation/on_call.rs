@@ -2,7 +2,7 @@
 
 use super::freshness::{DELAY, fire, pages, with_timers};
 use super::stage::Scene;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use catalog::{Permission, User};
 use model::Level;
 use std::time::Duration;
@@ -10,10 +10,11 @@ use test_engine::receivers::{CRITICAL, OK, TOPIC, group_id, silence};
 use tokio::time::sleep;
 
 async fn acknowledge(scene: &Scene, host: &str) {
-    let alerts = vec![Selected { topic: TOPIC.into(), id: host.into(), task: None, level: Level::Critical }];
+    let alerts =
+        vec![SelectedAlert { topic: TOPIC.into(), id: host.into(), task: None, level: Level::Critical }];
     scene
         .on(3, async |engine| {
-            engine.alone().unwrap().acknowledge(alerts, "ann".into(), String::new(), None).await
+            engine.isolated_engine().unwrap().acknowledge(alerts, "ann".into(), String::new(), None).await
         })
         .await
         .unwrap();
@@ -29,7 +30,9 @@ fn they_hold_alerts_through_a_restart_and_the_rejoin() {
         acknowledge(&scene, "old").await;
         acknowledge(&scene, "new").await;
         scene
-            .on(3, async |engine| engine.alone().unwrap().put_silence(silence("silenced"), None).await)
+            .on(3, async |engine| {
+                engine.isolated_engine().unwrap().put_silence(silence("silenced"), None).await
+            })
             .await
             .unwrap();
         scene.kill(3).await;
@@ -66,7 +69,7 @@ fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
         for name in ["kept", "deleted"] {
             scene
                 .on(3, async move |engine| {
-                    engine.alone().unwrap().put_silence(silence(name), Some(&user(name))).await
+                    engine.isolated_engine().unwrap().put_silence(silence(name), Some(&user(name))).await
                 })
                 .await
                 .unwrap();

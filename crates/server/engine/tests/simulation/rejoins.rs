@@ -23,7 +23,8 @@ pub fn event_key(id: &str, time: Time, level: Level) -> EventKey {
 impl Rejoins {
     pub fn of(engine: &Engine) -> Rejoins {
         let mut seen = Rejoins::default();
-        let Some(rejoining) = engine.alone().filter(|isolated| !isolated.host.replicated.is_delivering())
+        let Some(rejoining) =
+            engine.isolated_engine().filter(|isolated| !isolated.host.replicated.is_delivering())
         else {
             return seen;
         };

@@ -6,7 +6,7 @@ use super::replica::GroupReplica;
 use crate::membership::Responses;
 use crate::wire::{self, Join, JoinResponse, Order};
 use catalog::{Command, version};
-use cluster::gossip::Seen;
+use cluster::gossip::DiscoveredMember;
 use cluster::raft::{self, Group};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::Failure;
@@ -423,7 +423,11 @@ impl Member {
 
 /// A peer's status and its start in Unix seconds. The catalog decides, except in two cases where gossip does: the catalog
 /// misses short restarts, and it cannot change without quorum.
-fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
+fn effective_status(
+    member: &catalog::Member,
+    gossiped: Option<&DiscoveredMember>,
+    quorum: bool,
+) -> (MemberStatus, i64) {
     use catalog::MemberStatus::{Alive, Down, Leaving};
 
     let committed = member.status_since / NANOS;
@@ -462,8 +466,13 @@ mod tests {
     ) -> (MemberStatus, i64) {
         let member = catalog::Member { status: committed, status_since: 100 * NANOS, ..member() };
         let about = cluster::gossip::About { started: 200_000, ..Default::default() };
-        let seen =
-            gossiped.map(|(alive, left)| Seen { about, cluster: String::new(), alive, left, since: 300_000 });
+        let seen = gossiped.map(|(alive, left)| DiscoveredMember {
+            about,
+            cluster: String::new(),
+            alive,
+            left,
+            since: 300_000,
+        });
         effective_status(&member, seen.as_ref(), quorum)
     }
 

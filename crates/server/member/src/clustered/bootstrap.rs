@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::wire::{self, BootstrapCandidate, Join};
 use catalog::Command;
 use cluster::MemberId;
-use cluster::gossip::Seen;
+use cluster::gossip::DiscoveredMember;
 use cluster::raft::Error as RaftError;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
@@ -75,9 +75,9 @@ impl Member {
 
     /// Whether this member, rather than one of `others`, bootstraps. One with data goes first, because it could not join another
     /// cluster. Then the lowest name decides. Fails while a rival claims the bootstrap or does not respond.
-    pub(super) async fn is_first_candidate(&self, others: &[&Seen]) -> Result<bool, Failure> {
+    pub(super) async fn is_first_candidate(&self, others: &[&DiscoveredMember]) -> Result<bool, Failure> {
         let has_data = self.is_only_voter();
-        let sorts_first = |other: &Seen| other.about.name <= self.options.name;
+        let sorts_first = |other: &DiscoveredMember| other.about.name <= self.options.name;
         if !has_data && others.iter().any(|other| sorts_first(other)) {
             return Ok(false);
         }
@@ -117,8 +117,8 @@ impl Member {
             return Err(why);
         }
 
-        match self.control.found(BTreeSet::from([self.me()])).await {
-            Ok(()) | Err(RaftError::Founded(_)) => {}
+        match self.control.bootstrap(BTreeSet::from([self.me()])).await {
+            Ok(()) | Err(RaftError::AlreadyBootstrapped(_)) => {}
             Err(error) => return Err(Failure::transient(error)),
         }
 
@@ -170,7 +170,7 @@ impl Member {
         let replace = || {
             let data_dir =
                 self.host.data_dir.upgrade().ok_or_else(|| transient!("the server is stopping"))?;
-            let empty = DataDir::open(data_dir.alone_dir()).map_err(Failure::transient)?;
+            let empty = DataDir::open(data_dir.isolation_dir()).map_err(Failure::transient)?;
             std::fs::create_dir_all(empty.log_dir()).map_err(Failure::transient)?;
             let state = Arc::new(State::open(empty.state_dir()).map_err(Failure::transient)?);
             let founder = BootstrapCandidate { id, name: address.to_owned(), attempt: 0 };

@@ -14,14 +14,14 @@ use shard::crashes::Crashes;
 use shard::directory::Directory;
 use shard::entry::group;
 use shard::feed::Feed;
-use shard::recovery::{Led, Recovery, Settings};
+use shard::recovery::{LeaderState, Recovery, Settings};
 use shard::saved::{POSITION, SavedShard, prefix};
-use shard::series_memory::Room;
+use shard::series_memory::Quota;
 use shard::status::ShardStatuses;
-use shard::taken::Taken;
+use shard::taken::LastWrites;
 use shard::tasks::Tasks;
 use shard::worker::Worker;
-use shard::world::{Checkpoint, Nowhere};
+use shard::world::{Checkpoint, NullWorld};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,8 @@ impl Leader {
         };
 
         let statuses = Arc::new(ShardStatuses::new(4));
-        let worker = Arc::new(Worker::new(Arc::new(recovery), Arc::new(Nowhere), backlog.clone(), statuses));
+        let worker =
+            Arc::new(Worker::new(Arc::new(recovery), Arc::new(NullWorld), backlog.clone(), statuses));
         let feed = Arc::new(Feed::new(SHARD, worker, backlog, 0));
         let saved = Arc::new(LocalCheckpoint::of(&state, SHARD).unwrap());
         let machine =
@@ -72,7 +73,7 @@ impl Leader {
         let security = Security::new(Some("a secret of a member that is alone in its tests"), None).unwrap();
         let link = Link::new(Identity::new(ME, "alone", "cluster"), security, LinkOptions::default());
         let raft = Group::start(options, log, state.clone(), Arc::new(link), machine).await.unwrap();
-        raft.found(BTreeSet::from([ME])).await.unwrap();
+        raft.bootstrap(BTreeSet::from([ME])).await.unwrap();
         assert!(raft.wait_applied(0, Duration::from_secs(20)).await);
 
         let replica = Replica::new(Arc::new(GroupJournal(raft.clone())), feed, Arc::new(Clock::default()));
@@ -88,8 +89,8 @@ impl Leader {
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
         let directory = Directory::default();
         let runs = BTreeMap::new();
-        let led = Led { directory, taken: Taken::default(), runs, clock: 0 };
-        self.replica.intake.open(self.replica.journal.clone(), term, led, Room::new(usize::MAX));
+        let led = LeaderState { directory, taken: LastWrites::default(), runs, clock: 0 };
+        self.replica.intake.open(self.replica.journal.clone(), term, led, Quota::new(usize::MAX));
     }
 
     /// Saves a checkpoint as the worker would. It contains one key: its last index.

@@ -8,7 +8,7 @@ use crate::calls::{Call, Envelope};
 use crate::membership::CALL_TIMEOUT;
 use cluster::{MemberId, carrier::kind};
 use futures::future::BoxFuture;
-use handler::{Cause, Pause, Peers, RemoteAttempt, RemoteResult};
+use handler::{FailureCause, Pause, Peers, RemoteAttempt, RemoteResult};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -99,7 +99,7 @@ impl Delegator {
         let was_taken = self.offered.lock().remove(&call.attempt).is_none();
         response.unwrap_or_else(|| RemoteResult::Unreachable {
             error: format!("{} does not respond", member.name_of(peer)),
-            cause: if was_taken { Cause::NoResponse } else { Cause::Other },
+            cause: if was_taken { FailureCause::NoResponse } else { FailureCause::Other },
         })
     }
 

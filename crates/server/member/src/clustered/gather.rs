@@ -113,6 +113,6 @@ impl Member {
             }
         }
 
-        self.host.recovery.crashes.hear(replica.shard, crashes);
+        self.host.recovery.crashes.set_reported(replica.shard, crashes);
     }
 }

@@ -4,7 +4,7 @@ use super::Member;
 use super::gather::GetStatus;
 use crate::membership::{CALL_TIMEOUT, Responses};
 use crate::shard_count::{self, JoinRefusal};
-use crate::wire::{self, Join, JoinResponse, ReadIndex, Settled};
+use crate::wire::{self, Join, JoinResponse, ReadIndex, SettleStage};
 use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
@@ -226,7 +226,7 @@ impl Member {
         };
 
         if let Some(index) = index {
-            self.settle_all(index, Settled::Released).await;
+            self.settle_all(index, SettleStage::Released).await;
             self.catch_up().await;
         }
     }

@@ -168,8 +168,8 @@ async fn bootstrap_group(member: &Member, replica: &GroupReplica, status: &Statu
 
     let voters: BTreeSet<MemberId> = place.founders.iter().copied().collect();
     // `status` may not reflect an earlier bootstrap yet.
-    if let Err(error) = replica.group.found(voters).await
-        && !matches!(error, RaftError::Founded(_))
+    if let Err(error) = replica.group.bootstrap(voters).await
+        && !matches!(error, RaftError::AlreadyBootstrapped(_))
     {
         tracing::warn!(shard = replica.shard, %error, "cannot bootstrap the shard's group");
     }

@@ -8,7 +8,7 @@ use crate::replicated::{ReplicatedState, is_alert_traffic};
 use crate::wire;
 use bytes::Bytes;
 use catalog::Command;
-use cluster::raft::{self, Committed, Content, Machine, Position, Proposal, SnapshotSource};
+use cluster::raft::{self, CommittedEntry, Content, Machine, Position, Proposal, SnapshotSource};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use shard::entry::group;
@@ -33,7 +33,7 @@ pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
     Ok(log.last_index(0).is_some() || catalog_store::has_position(state)?)
 }
 
-fn is_migrated(entry: &Committed) -> bool {
+fn is_migrated(entry: &CommittedEntry) -> bool {
     matches!(&entry.content, Content::Proposal(proposal) if proposal.kind == migrate::format1::COMMAND)
 }
 
@@ -71,7 +71,7 @@ impl ControlMachine {
         ControlMachine { replicated }
     }
 
-    fn apply_all(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
+    fn apply_all(&self, entries: &[CommittedEntry]) -> io::Result<Vec<Bytes>> {
         let mut responses = Vec::with_capacity(entries.len());
         for run in entries.chunk_by(|a, b| is_migrated(a) == is_migrated(b)) {
             responses.extend(self.apply_run(run)?);
@@ -80,7 +80,7 @@ impl ControlMachine {
     }
 
     /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
-    fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
+    fn apply_run(&self, entries: &[CommittedEntry]) -> io::Result<Vec<Bytes>> {
         let mut position = self.replicated.store.positions().applied.unwrap_or_default();
         let mut commands = Vec::new();
         let mut offsets = Vec::new();
@@ -147,7 +147,7 @@ impl Machine for ControlMachine {
         self.replicated.store.positions().saved
     }
 
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         async move { self.apply_all(&entries) }.boxed()
     }
 
@@ -208,8 +208,11 @@ mod tests {
         ControlMachine::new(Arc::new(replicated))
     }
 
-    fn entry(index: u64, command: Vec<u8>) -> Committed {
-        Committed { id: EntryId { term: 1, index }, content: Content::Proposal(proposal(command.into())) }
+    fn entry(index: u64, command: Vec<u8>) -> CommittedEntry {
+        CommittedEntry {
+            id: EntryId { term: 1, index },
+            content: Content::Proposal(proposal(command.into())),
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

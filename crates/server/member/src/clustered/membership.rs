@@ -4,7 +4,7 @@ use super::{Member, compaction, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
 use crate::membership::{Commit, Membership, WriteTarget};
 use crate::router::{Lanes, Points};
-use crate::wire::{Applied, Settled};
+use crate::wire::{AppliedCommand, SettleStage};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::Group;
@@ -52,15 +52,15 @@ impl Membership for Member {
         Ok(())
     }
 
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>> {
         async move { Member::change(self, &command).await }.boxed()
     }
 
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<AppliedCommand, Failure>> {
         async move { Member::propose_until_applied(self, &command).await }.boxed()
     }
 
-    fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool> {
+    fn settle(&self, index: u64, wanted: SettleStage) -> BoxFuture<'_, bool> {
         self.settle_all(index, wanted).boxed()
     }
 

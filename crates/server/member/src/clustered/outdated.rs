@@ -4,12 +4,12 @@
 
 use super::Member;
 use catalog::version::{OLDEST, split};
-use cluster::gossip::Seen;
+use cluster::gossip::DiscoveredMember;
 use limits::{Failure, permanent};
 
 impl Member {
     /// Stops this member, and fails, if one of `seen` runs the cluster with a build that is too old.
-    pub(super) fn stop_beside_old_build(&self, seen: &[Seen]) -> Result<(), Failure> {
+    pub(super) fn stop_beside_old_build(&self, seen: &[DiscoveredMember]) -> Result<(), Failure> {
         let catalog = self.catalog();
         // Any other cluster refuses the old build instead.
         if !catalog.is_outdated() {

@@ -4,7 +4,7 @@
 use super::Member;
 use super::machine::proposal;
 use crate::catalog_store;
-use crate::wire::{self, Applied, ProposeResponse, ReadIndex};
+use crate::wire::{self, AppliedCommand, ProposeResponse, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::ProposeError;
@@ -37,7 +37,7 @@ fn control(kind: u32) -> Topic {
 
 impl Member {
     /// Commits a change and waits until it is applied locally.
-    pub async fn change(&self, command: &Command) -> Result<Applied, Failure> {
+    pub async fn change(&self, command: &Command) -> Result<AppliedCommand, Failure> {
         let begun = Instant::now();
         let mut last = String::new();
         while begun.elapsed() < REQUEST_TIMEOUT {
@@ -63,7 +63,7 @@ impl Member {
     }
 
     /// Retries an idempotent change until it is applied.
-    pub async fn propose_until_applied(&self, command: &Command) -> Result<Applied, Failure> {
+    pub async fn propose_until_applied(&self, command: &Command) -> Result<AppliedCommand, Failure> {
         loop {
             if command.publishes_events() {
                 // The notifications that this member sent while isolated must be merged first.

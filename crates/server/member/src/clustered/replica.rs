@@ -5,7 +5,7 @@ use crate::error::needs_newer_build;
 use crate::journal::{Journal, PendingProposal};
 use crate::replica::Replica;
 use bytes::Bytes;
-use cluster::raft::{Committed, Content, Group, Machine, Position, Proposal, SnapshotSource};
+use cluster::raft::{CommittedEntry, Content, Group, Machine, Position, Proposal, SnapshotSource};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use limits::{Failure, permanent, transient};
@@ -188,7 +188,7 @@ impl ShardMachine {
         Ok(true)
     }
 
-    async fn checkpoint(&self, entry: &Committed, proposal: &Proposal) -> bool {
+    async fn checkpoint(&self, entry: &CommittedEntry, proposal: &Proposal) -> bool {
         let accepted = match crate::wire::decode::<End>(&proposal.bytes) {
             Ok(end) => self.save_checkpoint(&end, entry.id.index).await,
             Err(why) => Err(why),
@@ -213,7 +213,7 @@ impl Machine for ShardMachine {
         Some(self.saved.position()).filter(|position| position.id.index > 0)
     }
 
-    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+    fn apply(&mut self, entries: Vec<CommittedEntry>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         async move {
             let mut responses = Vec::with_capacity(entries.len());
             for entry in entries {

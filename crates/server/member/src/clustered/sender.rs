@@ -128,7 +128,7 @@ impl Sender {
                     Err(NotAccepted) => return SessionEnd::Lost,
                 },
                 // Committed writes are acknowledged even while the next one waits for capacity.
-                () = async { self.wait_for_write().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
+                () = async { self.wait_for_write().await; backlog.wait_for_capacity().await }, if offered < IN_FLIGHT_MAX => {
                     unacked.extend(self.next());
                 }
             }
@@ -243,7 +243,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
                 let Some(Ok(frame)) = frame else { return };
                 next = Some(frame);
             }
-            () = replica.feed.backlog.wait_for_room(), if next.is_some() => {
+            () = replica.feed.backlog.wait_for_capacity(), if next.is_some() => {
                 let frame = next.take().unwrap_or_default();
                 match accept_frame(&replica, &mut session, &mut decoder, &frame) {
                     Ok(Some((number, response))) => pending.push_back(async move { (number, response.await) }),

@@ -4,7 +4,7 @@ use super::Member;
 use super::replica::GroupReplica;
 use super::sender::{not_leading, receive};
 use crate::host::SETTLE_TIMEOUT;
-use crate::wire::{self, BootstrapCandidate, Join, JoinResponse, Order, Settled};
+use crate::wire::{self, BootstrapCandidate, Join, JoinResponse, Order, SettleStage};
 use bytes::Bytes;
 use cluster::raft::{Group, Groups};
 use cluster::{Frames, MemberId, Receiver, Topic, carrier::kind};
@@ -188,7 +188,7 @@ impl Member {
     async fn confirm_released(&self, number: u64, id: MemberId) -> Result<(), Failure> {
         let group =
             self.groups.get(number).ok_or_else(|| transient!("this member has no part in that group"))?;
-        match group.has_let_go(id).await {
+        match group.has_removed(id).await {
             Ok(true) => Ok(()),
             Ok(false) => Err(transient!("the group still counts on that member")),
             Err(error) => Err(Failure::transient(error)),
@@ -231,7 +231,7 @@ impl Member {
     }
 
     /// Waits until a catalog change has taken effect on all reachable members. Returns false if any did not confirm in time.
-    pub async fn settle_all(&self, index: u64, wanted: Settled) -> bool {
+    pub async fn settle_all(&self, index: u64, wanted: SettleStage) -> bool {
         let is_up = |id: &MemberId| *id != self.me() && (self.is_seen(*id) || self.leads_shard(*id));
         let others: Vec<MemberId> = self.catalog().members().map(|member| member.id).filter(is_up).collect();
         let topic = Topic { kind: kind::SETTLE, group: 0 };

@@ -102,7 +102,7 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
     let options = raft::Options {
         me: member.me(),
         group: group(shard),
-        timing: Timing { patience: COMMIT_NOTICE_DELAY, ..member.options.raft.clone() },
+        timing: Timing { commit_notice_delay: COMMIT_NOTICE_DELAY, ..member.options.raft.clone() },
         sync: host.options.sync == store::Sync::Always,
         spool: super::spool(host),
         joins,

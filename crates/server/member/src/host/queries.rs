@@ -10,7 +10,7 @@ use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
 use model::Name;
-use pipeline::endpoint::Shown;
+use pipeline::endpoint::EndpointRow;
 use pipeline::node::LiveSearch;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
@@ -199,13 +199,13 @@ impl Host {
 
 gather_calls! {
     GetTaskStats => (BTreeMap<String, TaskStats>, Vec<Ingress>), 0, 0;
-    GetEndpoint => Vec<Shown>, 1, 2;
+    GetEndpoint => Vec<EndpointRow>, 1, 2;
     GetEndpointBytes => usize, 2, 3;
     ReloadSources => Option<String>, 4, 5;
     GetFunctions => Vec<String>, 5, 6;
     TryOverrides => Option<String>, 9, 5;
     GetTrends => BTreeMap<String, Trend>, 10, 9;
-    GetRecent => Vec<Shown>, 11, 2;
+    GetRecent => Vec<EndpointRow>, 11, 2;
     GetArrivals => Vec<(Place, Measurement)>, 12, 10;
 }
 

@@ -1,7 +1,7 @@
 //! Applies configuration overrides to a running member.
 
 use super::Host;
-use crate::options::Configured;
+use crate::options::ConfiguredServices;
 use config::Overrides;
 use limits::Failure;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ impl Host {
         let overrides = self.catalog().config_overrides().clone();
         let Some((config, configured)) = self.configuration.follow(&overrides) else { return };
         let before = self.unusable_services();
-        let Configured { server, services, influx, scalers } = configured;
+        let ConfiguredServices { server, services, influx, scalers } = configured;
         self.configuration.server.store(Arc::new(server));
         self.replicated.deliverer.replace_services(services);
         self.effects.scalers.store(Arc::new(scalers));

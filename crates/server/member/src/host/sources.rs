@@ -3,10 +3,10 @@
 use super::Host;
 use crate::replica::Replica;
 use limits::{Failure, transient};
-use pipeline::node::Answer;
+use pipeline::node::NodeResponse;
 use pipeline::nodes::sideload::Sideload;
 use pipeline::task::Task;
-use shard::entry::{Answered, Other};
+use shard::entry::{AuxiliaryEntry, CallResponse};
 use std::sync::Arc;
 
 impl Host {
@@ -51,15 +51,15 @@ impl Host {
         bytes: Vec<u8>,
     ) -> Result<(), Failure> {
         let response =
-            Answer { task: task.id.clone(), node: node.node.clone(), call: (0, 0), last: true, bytes };
+            NodeResponse { task: task.id.clone(), node: node.node.clone(), call: (0, 0), last: true, bytes };
         self.restored_replica(shard)
             .await?
-            .log_other(|clock| Other::Answered(Answered { clock, answer: response }))
+            .log_other(|clock| AuxiliaryEntry::Response(CallResponse { clock, answer: response }))
             .await
     }
 
     /// Logs the response to an external call in a shard that this member leads.
-    pub async fn log_response(&self, shard: u32, response: Answer) -> Result<(), Failure> {
+    pub async fn log_response(&self, shard: u32, response: NodeResponse) -> Result<(), Failure> {
         self.restored_replica(shard).await?.intake.log_response(&response).await.map_err(Failure::transient)
     }
 

@@ -2,7 +2,7 @@
 
 use super::Host;
 use alert_types::HandlerSpec;
-use handler::{Service, Unusable};
+use handler::{Service, ServiceProblem};
 use model::Name;
 use status::{ServiceView, problems};
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ impl Host {
 
     fn search_unusable(&self) -> Vec<ServiceView> {
         let deliverer = &self.replicated.deliverer;
-        let mut found: BTreeMap<(Service, Unusable), Vec<String>> =
+        let mut found: BTreeMap<(Service, ServiceProblem), Vec<String>> =
             deliverer.broken_services().into_iter().map(|broken| (broken, Vec::new())).collect();
         for (topic, spec) in self.handlers() {
             if let Some(unusable) = deliverer.unusable(&spec) {
@@ -46,11 +46,8 @@ impl Host {
             }
         }
 
-        let services = found.into_iter().map(|((name, Unusable { why, is_off }), handlers)| ServiceView {
-            name: name.to_owned(),
-            why,
-            off: is_off,
-            handlers,
+        let services = found.into_iter().map(|((name, ServiceProblem { why, is_off }), handlers)| {
+            ServiceView { name: name.to_owned(), why, off: is_off, handlers }
         });
         self.configuration.refused().into_iter().chain(services).collect()
     }

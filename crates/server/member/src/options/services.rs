@@ -9,34 +9,32 @@ use pipeline::Server;
 use std::sync::Arc;
 
 /// The part of the configuration that tasks and alerts use. It may change while the server runs.
-#[deprecated = "RENAME Configured ConfiguredServices"]
-pub struct Configured {
+pub struct ConfiguredServices {
     pub server: Server,
     pub services: Services,
     pub influx: Clusters,
     pub scalers: Scalers,
 }
 
-type BuildFn = dyn Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync;
+type BuildFn = dyn Fn(&Config, &Server) -> Result<ConfiguredServices, Failure> + Send + Sync;
 
 /// Builds the services that a configuration describes.
 #[derive(Clone)]
-#[deprecated = "RENAME Configure ServiceFactory"]
-pub struct Configure(Arc<BuildFn>);
+pub struct ServiceFactory(Arc<BuildFn>);
 
-impl Configure {
+impl ServiceFactory {
     pub fn new(
-        make: impl Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync + 'static,
-    ) -> Configure {
-        Configure(Arc::new(make))
+        make: impl Fn(&Config, &Server) -> Result<ConfiguredServices, Failure> + Send + Sync + 'static,
+    ) -> ServiceFactory {
+        ServiceFactory(Arc::new(make))
     }
 
-    pub fn call(&self, config: &Config, server: &Server) -> Result<Configured, Failure> {
+    pub fn call(&self, config: &Config, server: &Server) -> Result<ConfiguredServices, Failure> {
         (self.0)(config, server)
     }
 }
 
-impl std::fmt::Debug for Configure {
+impl std::fmt::Debug for ServiceFactory {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ServiceFactory").finish_non_exhaustive()
     }

@@ -1,7 +1,7 @@
 //! Finds the firing alerts that nothing can report any more. In doubt, an alert has a source.
 
 use alert_types::{Handler, Role};
-use alerting::MemberKey;
+use alerting::AlertKey;
 use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
@@ -10,7 +10,7 @@ use model::Name;
 use pipeline::Task;
 use pipeline::node::ExpiringAlert;
 use pipeline::nodes::alert::GROUP_EXPIRED;
-use pipeline::reach::{Mismatch, Reach, Recorded};
+use pipeline::reach::{Mismatch, Reach, RecordedAlert};
 use shard::definition::Run;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -56,8 +56,8 @@ fn is_detached(topic: &str, upstream: &BTreeSet<&str>, alert: &Alert) -> bool {
     !topic.starts_with(DELETED) && !upstream.iter().any(is_its_origin)
 }
 
-fn recorded(alert: &Alert) -> Recorded<'_> {
-    Recorded {
+fn recorded(alert: &Alert) -> RecordedAlert<'_> {
+    RecordedAlert {
         id: &alert.state.id,
         measurement: &alert.source.measurement,
         group: &alert.group,
@@ -81,7 +81,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// `converted` collects the summaries from before the upgrade that were seen with a source.
-    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Findings {
+    pub fn orphans(&self, converted: &mut BTreeSet<AlertKey>) -> Findings {
         let mut topics: Vec<_> = self
             .catalog
             .alerting()
@@ -95,7 +95,7 @@ impl<'a> Evidence<'a> {
         let mut found = Findings::default();
         for (name, topic, upstream) in topics {
             for (id, alert) in topic.firing() {
-                let key = MemberKey { topic: name.clone(), id: id.clone(), task: alert.source.task.clone() };
+                let key = AlertKey { topic: name.clone(), id: id.clone(), task: alert.source.task.clone() };
                 let is_converted = alert.revision == 0;
                 let mut reason = if alert.source.via.is_empty() {
                     self.judge(name, &upstream, alert)

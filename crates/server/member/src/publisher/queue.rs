@@ -1,7 +1,7 @@
 //! The order in which the output of shards is committed. Events leave in the order of arrival, but while they are many, those
 //! of other tasks get turns in between, so that one task's storm does not delay them.
 
-use effects::outlet::{Events, Published, Reservation};
+use effects::outlet::{Events, PublisherMessage, Reservation};
 use model::{Event, Name};
 use shard::world::Checkpoint;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -57,16 +57,16 @@ fn alerts(event: &Event) -> impl Iterator<Item = u64> {
 }
 
 impl Queue {
-    pub fn push(&mut self, message: Published) {
+    pub fn push(&mut self, message: PublisherMessage) {
         let follower = match message {
-            Published::Events(more) => {
+            PublisherMessage::Events(more) => {
                 for (event, revision) in more.events {
                     self.push_event(RunEvent { event, revision, superseded: 0 });
                 }
                 Follower::Reservation(more.reservation)
             }
-            Published::Checkpoint(checkpoint) => Follower::Checkpoint(checkpoint),
-            Published::Flush(done) => Follower::Flush(done),
+            PublisherMessage::Checkpoint(checkpoint) => Follower::Checkpoint(checkpoint),
+            PublisherMessage::Flush(done) => Follower::Flush(done),
         };
         self.followers.push_back((self.next, follower));
     }
@@ -232,7 +232,7 @@ mod tests {
     #[test]
     fn a_flush_waits_for_all_earlier_events() {
         let mut queue = queue("sssa");
-        queue.push(Published::Flush(oneshot::channel().0));
+        queue.push(PublisherMessage::Flush(oneshot::channel().0));
         assert_eq!((positions(queue.take_ahead(2)), positions(queue.take_oldest(2))), (vec![3], vec![0, 1]));
         assert!(queue.take_follower().is_none());
         assert_eq!(positions(queue.take_oldest(2)), [2]);

@@ -2,7 +2,7 @@
 
 use super::queue::Queue;
 use crate::host::Host;
-use effects::outlet::{EVENTS_MAX, Events, Published};
+use effects::outlet::{EVENTS_MAX, Events, PublisherMessage};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
@@ -29,7 +29,7 @@ impl Refreshes {
     pub async fn receive(
         &mut self,
         host: &Host,
-        messages: &mut mpsc::Receiver<Published>,
+        messages: &mut mpsc::Receiver<PublisherMessage>,
         queue: &mut Queue,
     ) -> Option<()> {
         let mut next = Some(messages.recv().await?);
@@ -37,7 +37,7 @@ impl Refreshes {
         let mut bytes = 0;
         while let Some(message) = next.take() {
             match message {
-                Published::Events(more) if may_wait(host, &more) && self.exceeds_burst() => {
+                PublisherMessage::Events(more) if may_wait(host, &more) && self.exceeds_burst() => {
                     bytes +=
                         more.events.iter().map(|(event, _)| alert_types::event_bytes(event)).sum::<u64>();
                     queue.push_refreshes(more);

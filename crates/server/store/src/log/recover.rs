@@ -31,14 +31,13 @@ pub struct Recovery {
     pub groups: Vec<(u64, Bounds)>,
     pub entries: u64,
     pub segments: u64,
-    pub torn: Option<Torn>,
+    pub torn: Option<TornTail>,
     pub took: Duration,
 }
 
 /// A tail that was being written when the process or the machine died.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[deprecated = "RENAME Torn TornTail"]
-pub struct Torn {
+pub struct TornTail {
     /// The segment in which the log now ends.
     pub path: PathBuf,
     /// The offset at which it now ends.
@@ -90,7 +89,7 @@ pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Rec
             let stop = if place == end.place { end.offset } else { u64::MAX };
             recovery.entries += apply(segment, stop, &mut index)?;
         }
-        recovery.torn = torn.then(|| Torn {
+        recovery.torn = torn.then(|| TornTail {
             path: segments[end.place].path.clone(),
             offset: end.offset,
             segments_removed: (segments.len() - 1 - end.place) as u64,

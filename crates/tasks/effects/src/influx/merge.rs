@@ -6,7 +6,7 @@ use flate2::read::GzDecoder;
 use limits::{Failure, permanent};
 use line::scan::LineScan;
 use pipeline::node::{Call, Influx, Request};
-use pipeline::nodes::influxdb_out::Refused;
+use pipeline::nodes::influxdb_out::RejectedPoints;
 use std::collections::VecDeque;
 use std::io::Read;
 use std::sync::Arc;
@@ -131,15 +131,15 @@ fn scale_times(mut text: &[u8], factor: i64) -> Option<Vec<u8>> {
 
 /// The outcome of each call. InfluxDB does not say which points it rejected, so they count against the first calls. All
 /// calls belong to one node, whose totals are therefore right.
-pub fn outcomes(calls: &[Arc<Call>], outcome: Result<(), Refused>) -> Vec<Result<(), Refused>> {
+pub fn outcomes(calls: &[Arc<Call>], outcome: Result<(), RejectedPoints>) -> Vec<Result<(), RejectedPoints>> {
     let mut remaining = outcome.err();
     let share = |call: &Arc<Call>| {
-        let Some(Refused { points: rejected, why }) = remaining.take() else { return Ok(()) };
+        let Some(RejectedPoints { points: rejected, why }) = remaining.take() else { return Ok(()) };
         let points = Write::of(call).map_or(rejected, |write| write.points.min(rejected));
         if points < rejected {
-            remaining = Some(Refused { points: rejected - points, why: why.clone() });
+            remaining = Some(RejectedPoints { points: rejected - points, why: why.clone() });
         }
-        Err(Refused { points, why })
+        Err(RejectedPoints { points, why })
     };
     calls.iter().map(share).collect()
 }
@@ -221,7 +221,7 @@ mod tests {
         for (points, expected) in
             [(0, [Some(0), None, None]), (3, [Some(2), Some(1), None]), (u64::MAX, [Some(2); 3])]
         {
-            let outcomes = outcomes(&calls, Err(Refused { points, why: String::new() })).into_iter();
+            let outcomes = outcomes(&calls, Err(RejectedPoints { points, why: String::new() })).into_iter();
             let rejected: Vec<_> =
                 outcomes.map(|outcome| outcome.err().map(|refused| refused.points)).collect();
             assert_eq!(rejected, expected);

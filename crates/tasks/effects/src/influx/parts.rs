@@ -1,13 +1,13 @@
 //! Splits writes that InfluxDB rejects as a whole. A write is bisected until the offending points are found, so that all
 //! others are stored.
 
-use crate::clusters::Named;
+use crate::clusters::NamedCluster;
 use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
 use influx::Error;
 use line::scan::LineScan;
 use pipeline::node::Influx;
-use pipeline::nodes::influxdb_out::Refused;
+use pipeline::nodes::influxdb_out::RejectedPoints;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::io::Read;
@@ -39,7 +39,7 @@ impl<'w> Parts<'w> {
     }
 
     /// Handles the outcome of the current part.
-    pub fn settle(&mut self, named: &Named, outcome: &Result<(), Error>) {
+    pub fn settle(&mut self, named: &NamedCluster, outcome: &Result<(), Error>) {
         let Some(part) = self.waiting.pop_front() else { return };
         let mut point = None;
         if outcome.as_ref().is_err_and(Error::is_about_whole_write) {
@@ -64,9 +64,9 @@ impl<'w> Parts<'w> {
     }
 
     /// The outcome of the whole write.
-    pub fn outcome(self) -> Result<(), Refused> {
+    pub fn outcome(self) -> Result<(), RejectedPoints> {
         match self.why {
-            Some(why) => Err(Refused { points: self.refused, why }),
+            Some(why) => Err(RejectedPoints { points: self.refused, why }),
             None => Ok(()),
         }
     }
@@ -124,7 +124,7 @@ mod tests {
 
     /// Writes numbered points to an InfluxDB that rejects every body containing one of `bad`. Returns the stored points, the
     /// number of requests, and the outcome.
-    fn write(points: u64, bad: &BTreeSet<u64>) -> (BTreeSet<u64>, usize, Result<(), Refused>) {
+    fn write(points: u64, bad: &BTreeSet<u64>) -> (BTreeSet<u64>, usize, Result<(), RejectedPoints>) {
         let settings = Settings { urls: vec!["http://127.0.0.1:1".to_owned()], ..Settings::default() };
         let mut clusters = Clusters::new("c".to_owned());
         clusters.add("c".to_owned(), Cluster::new(settings).expect("settings"), None);

@@ -51,8 +51,7 @@ pub struct Call {
 
 /// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Answer NodeResponse"]
-pub struct Answer {
+pub struct NodeResponse {
     pub task: Name,
     pub node: Name,
     /// Index and sequence of the call's identity.
@@ -103,8 +102,7 @@ pub enum Platform {
 
 impl Platform {
     /// Name of its sections in the configuration.
-    #[deprecated = "RENAME table section"]
-    pub fn table(self) -> &'static str {
+    pub fn section(self) -> &'static str {
         match self {
             Platform::Kubernetes => "kubernetes",
             Platform::Swarm => "swarm",

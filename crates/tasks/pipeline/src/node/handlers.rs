@@ -1,7 +1,7 @@
 //! The kinds of alert handlers that a script can attach to a node. The crate `handler` defines them, and the caller of
 //! the compiler passes them in.
 
-use crate::args::{Arg, Args, Refused};
+use crate::args::{Arg, Args, ArgumentError};
 use serde_json::{Map, Value};
 
 /// A kind of handler that a script can open.
@@ -25,7 +25,7 @@ pub struct Method {
     /// Start of Kapacitor's error if the handler cannot be created. Empty for `failed to create KIND alert handler`.
     pub failed: &'static str,
     /// Returns the options that the arguments set.
-    pub open: fn(&Args<'_>) -> Result<InitialOptions, Refused>,
+    pub open: fn(&Args<'_>) -> Result<InitialOptions, ArgumentError>,
     /// Checks the options once the script has been read.
     pub validate: fn(&Map<String, Value>) -> Result<(), String>,
     /// Checks the options when the task starts.
@@ -53,16 +53,16 @@ pub struct Property {
 }
 
 /// Changes the value of an option, which is null at first.
-pub type Setter = fn(&mut Value, &Args<'_>) -> Result<(), Refused>;
+pub type Setter = fn(&mut Value, &Args<'_>) -> Result<(), ArgumentError>;
 
 /// For a property that is a field in Kapacitor.
-pub fn field<T: Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+pub fn field<T: Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     *option = a.set::<T>()?.into();
     Ok(())
 }
 
 /// For a property without arguments, which enables the option.
-pub fn flag(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
+pub fn flag(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
     *option = a.flag()?.into();
     Ok(())
 }

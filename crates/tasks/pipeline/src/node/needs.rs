@@ -122,8 +122,7 @@ impl Sideload {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SideloadSource {
     /// Path of a directory.
-    #[deprecated = "RENAME Folder Directory"]
-    Folder(String),
+    Directory(String),
     /// Name of a table in the catalog.
     Table(String),
     Http {

@@ -25,7 +25,7 @@ pub use conflict::CONFLICT;
 pub(crate) use memory::continue_clocks;
 pub use watched::Thresholds;
 
-use crate::args::{Args, Duration, Refused};
+use crate::args::{Args, ArgumentError, Duration};
 use crate::node::needs::{AlertTopics, InlineHandler, Need};
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
@@ -238,19 +238,18 @@ impl Alert {
     }
 
     /// Whether `.stateChangesOnly()` is set. Without it, every point that is not OK causes a notification.
-    #[deprecated = "RENAME tells_changes_only is_state_changes_only"]
-    pub fn tells_changes_only(&self) -> bool {
+    pub fn is_state_changes_only(&self) -> bool {
         self.state_changes_only.is_some()
     }
 
-    fn set_flapping(&mut self, a: &Args<'_>) -> Result<(), Refused> {
+    fn set_flapping(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
         a.exactly(2)?;
         self.flapping = Some((a.get(0)?, a.get(1)?));
         self.receiver = Receiver::Data;
         Ok(())
     }
 
-    fn set_state_changes_only(&mut self, a: &Args<'_>) -> Result<(), Refused> {
+    fn set_state_changes_only(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
         let intervals: Vec<Duration> = a.rest(0)?;
         // As in Kapacitor, more than one interval counts as none. A call without one keeps that of an earlier call.
         self.state_changes_only = Some(match intervals[..] {
@@ -261,7 +260,7 @@ impl Alert {
         Ok(())
     }
 
-    fn add_inhibitor(&mut self, a: &Args<'_>) -> Result<(), Refused> {
+    fn add_inhibitor(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
         let category: String = a.get(0)?;
         let tags = a.rest::<String>(1)?.into_iter().map(Name::from).collect();
         self.inhibits.push(InhibitRule { category: category.into(), tags });
@@ -308,7 +307,7 @@ impl Definition for Alert {
     }
 
     /// The properties of the open handler come first: `.opsGenie().teams('a')` does not open a `teams` handler.
-    fn set_own(&mut self, kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, Refused> {
+    fn set_own(&mut self, kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, ArgumentError> {
         if self.receiver == Receiver::Handler
             && let Some(open) = self.handlers.last_mut()
             && open.set(a)?

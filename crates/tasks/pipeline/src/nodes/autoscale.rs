@@ -177,7 +177,6 @@ impl Definition for Autoscale {
 }
 
 /// Encodes the response to a call: the number of replicas, or why it is not known.
-#[deprecated = "RENAME answer_bytes encode_response"]
-pub fn answer_bytes(outcome: &Result<i64, String>) -> Vec<u8> {
+pub fn encode_response(outcome: &Result<i64, String>) -> Vec<u8> {
     postcard::to_allocvec(outcome).expect("plain values always encode")
 }

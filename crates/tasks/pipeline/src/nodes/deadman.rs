@@ -77,7 +77,7 @@ pub struct Deadman {
 pub type Setting = (&'static str, Vec<Value>);
 
 impl Deadman {
-    fn from_args(a: &Args<'_>) -> Result<Deadman, crate::args::Refused> {
+    fn from_args(a: &Args<'_>) -> Result<Deadman, crate::args::ArgumentError> {
         a.between(2, usize::MAX)?;
         Ok(Deadman { threshold: a.get(0)?, interval: a.get::<Duration>(1)?.0, conditions: a.rest(2)? })
     }

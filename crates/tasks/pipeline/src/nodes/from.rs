@@ -1,6 +1,6 @@
 //! `|from()`: selects the points of a measurement, and gives them their first grouping.
 
-use crate::args::{Args, Refused};
+use crate::args::{Args, ArgumentError};
 use crate::cadence::Cadence;
 use crate::canonical::canonical;
 use crate::dimensions::{dimensions, go_round, go_truncate};
@@ -72,11 +72,11 @@ impl From {
     }
 
     /// The last `groupBy` counts, even if earlier ones are wrong.
-    fn set_dimensions(&mut self, args: &Args<'_>) -> Result<(), Refused> {
+    fn set_dimensions(&mut self, args: &Args<'_>) -> Result<(), ArgumentError> {
         self.wrong = None;
         match dimensions(args) {
             Ok(by) => self.by = GroupBy { by_name: self.by.by_name, ..by },
-            Err(Refused::Script(why)) => self.wrong = Some(why),
+            Err(ArgumentError::Script(why)) => self.wrong = Some(why),
             Err(here) => return Err(here),
         }
         Ok(())

@@ -2,7 +2,7 @@
 //! `GET /kapacitor/v1/tasks/TASK/ENDPOINT`. Passes everything on.
 
 use crate::edge::Message;
-use crate::endpoint::Shown;
+use crate::endpoint::EndpointRow;
 use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::rowshape::{batch_row, point_row};
@@ -96,8 +96,8 @@ impl Node for Operator {
         std::mem::take(&mut inputs[0])
     }
 
-    fn show(&self, states: &States<LatestRow>) -> Vec<Shown> {
-        let shown = |kept: &LatestRow| Some(Shown { since: kept.since?, row: kept.row.clone() });
+    fn show(&self, states: &States<LatestRow>) -> Vec<EndpointRow> {
+        let shown = |kept: &LatestRow| Some(EndpointRow { since: kept.since?, row: kept.row.clone() });
         states.iter().filter_map(|(_, kept)| shown(kept)).collect()
     }
 }

@@ -7,7 +7,7 @@ mod row;
 use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{Answer, AnyNode, Build, Call, Cx, Definition, Kind, Node, Request, Server};
+use crate::node::{AnyNode, Build, Call, Cx, Definition, Kind, Node, NodeResponse, Request, Server};
 use crate::properties;
 use crate::reshard::Targets;
 use crate::rowshape::{batch_row, point_row};
@@ -163,8 +163,7 @@ fn parse(source: &str) -> Result<Template, String> {
 }
 
 /// Encodes the response to a call of this node. The status 0 means that there was no response.
-#[deprecated = "RENAME answer_bytes encode_response"]
-pub fn answer_bytes(status: u16, body: &[u8]) -> Vec<u8> {
+pub fn encode_response(status: u16, body: &[u8]) -> Vec<u8> {
     postcard::to_allocvec(&(status, body)).expect("plain values always encode")
 }
 
@@ -325,7 +324,12 @@ impl Node for PostWithCode {
         flows
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>, response: &Answer) -> Vec<Flow> {
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<PostQueue>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
         // The response is ignored if its deadline has passed.
         if !states.get(0).set_status(response.call, i64::from(status_of(&response.bytes))) {
             return Vec::new();

@@ -6,7 +6,7 @@
 use crate::args::Duration;
 use crate::edge::{Flow, Message};
 use crate::lines;
-use crate::node::{Answer, AnyNode, Build, Call, Cx, Definition, Influx, Kind, Node, Request};
+use crate::node::{AnyNode, Build, Call, Cx, Definition, Influx, Kind, Node, NodeResponse, Request};
 use crate::properties;
 use crate::reshard::Targets;
 use crate::state::States;
@@ -171,22 +171,20 @@ struct PendingWrite {
 
 /// Points that InfluxDB will never accept.
 #[derive(Debug, Serialize, Deserialize)]
-#[deprecated = "RENAME Refused RejectedPoints"]
-pub struct Refused {
+pub struct RejectedPoints {
     pub points: u64,
     pub why: String,
 }
 
-impl Refused {
+impl RejectedPoints {
     /// All points of a write.
-    pub fn all(why: String) -> Refused {
-        Refused { points: u64::MAX, why }
+    pub fn all(why: String) -> RejectedPoints {
+        RejectedPoints { points: u64::MAX, why }
     }
 }
 
 /// The response to a write.
-#[deprecated = "RENAME answer_bytes encode_response"]
-pub fn answer_bytes(outcome: &Result<(), Refused>) -> Vec<u8> {
+pub fn encode_response(outcome: &Result<(), RejectedPoints>) -> Vec<u8> {
     postcard::to_allocvec(outcome).expect("plain values always encode")
 }
 
@@ -240,23 +238,30 @@ impl Node for Operator {
         Vec::new()
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Output>, response: &Answer) -> Vec<Flow> {
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Output>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
         let outcome = postcard::from_bytes(&response.bytes)
-            .unwrap_or_else(|error| Err(Refused::all(error.to_string())));
+            .unwrap_or_else(|error| Err(RejectedPoints::all(error.to_string())));
         let output = states.get(0);
         let waiting = output.waiting.iter().position(|waiting| waiting.call == response.call);
         let written = waiting.and_then(|at| output.waiting.remove(at));
         match (outcome, written) {
             (Ok(()), Some(written)) => cx.stats.count(POINTS_WRITTEN, written.points),
             (Ok(()), None) => {}
-            (Err(Refused { points, why }), Some(written)) => {
+            (Err(RejectedPoints { points, why }), Some(written)) => {
                 let refused = points.min(written.points);
                 cx.stats.count(POINTS_WRITTEN, written.points - refused);
                 cx.stats.count(WRITE_ERRORS, 1);
                 // InfluxDB does not count all that it refuses.
                 cx.error(refused.max(1), || format!("failed to write points to InfluxDB: {why}"));
             }
-            (Err(Refused { why, .. }), None) => cx.error(1, || format!("failed to create database: {why}")),
+            (Err(RejectedPoints { why, .. }), None) => {
+                cx.error(1, || format!("failed to create database: {why}"))
+            }
         }
         Vec::new()
     }

@@ -23,7 +23,7 @@ pub(super) use fold::{Acc, Fold};
 pub(super) use output::{Place, PointBuilder};
 pub(super) use points::{InputKind, go_kind, why_not};
 
-use crate::args::{Args, Duration, Refused};
+use crate::args::{Args, ArgumentError, Duration};
 use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Demand, Kind, Property};
@@ -67,7 +67,7 @@ const fn kind(
     name: &'static str,
     stem: &'static str,
     provides: Option<EdgeKind>,
-    create: fn(&Args<'_>) -> Result<Box<dyn Definition>, Refused>,
+    create: fn(&Args<'_>) -> Result<Box<dyn Definition>, ArgumentError>,
 ) -> Kind {
     Kind {
         name,
@@ -127,11 +127,15 @@ fn definition(name: &'static str, field: String, method: Method) -> Box<dyn Defi
     Box::new(InfluxQl { function: Function { name, field, method }, as_: name.into(), point_times })
 }
 
-fn of_field(a: &Args<'_>, name: &'static str, method: Method) -> Result<Box<dyn Definition>, Refused> {
+fn of_field(a: &Args<'_>, name: &'static str, method: Method) -> Result<Box<dyn Definition>, ArgumentError> {
     Ok(definition(name, a.one()?, method))
 }
 
-fn best(a: &Args<'_>, name: &'static str, method: fn(i64) -> Method) -> Result<Box<dyn Definition>, Refused> {
+fn best(
+    a: &Args<'_>,
+    name: &'static str,
+    method: fn(i64) -> Method,
+) -> Result<Box<dyn Definition>, ArgumentError> {
     a.between(2, usize::MAX)?;
     let n = a.get(0)?;
     let field = a.get(1)?;
@@ -140,7 +144,7 @@ fn best(a: &Args<'_>, name: &'static str, method: fn(i64) -> Method) -> Result<B
     Ok(definition(name, field, method(n)))
 }
 
-fn forecast(a: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, Refused> {
+fn forecast(a: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, ArgumentError> {
     a.exactly(4)?;
     let field = a.get(0)?;
     let horizon = a.get(1)?;

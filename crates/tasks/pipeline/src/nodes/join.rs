@@ -18,7 +18,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-use crate::args::{Args, Duration, Refused};
+use crate::args::{Args, ArgumentError, Duration};
 use crate::cadence::{Cadence, parent_timeout};
 use crate::dimensions::go_round;
 use crate::edge::{EdgeKind, Flow, Mark};
@@ -89,7 +89,7 @@ enum Fill {
 }
 
 impl Join {
-    fn set_fill(&mut self, args: &Args<'_>) -> Result<(), Refused> {
+    fn set_fill(&mut self, args: &Args<'_>) -> Result<(), ArgumentError> {
         let [value] = args.values else {
             return args.set::<String>().map(drop);
         };

@@ -7,7 +7,7 @@ pub mod response;
 pub mod runs;
 pub mod schedule;
 
-use crate::args::{Args, Duration, Refused};
+use crate::args::{Args, ArgumentError, Duration};
 use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
@@ -66,7 +66,7 @@ struct Grouping {
     time: Option<(i64, i64)>,
 }
 
-fn grouping(args: &Args<'_>) -> Result<Grouping, Refused> {
+fn grouping(args: &Args<'_>) -> Result<Grouping, ArgumentError> {
     let mut by = Grouping::default();
     for value in args.values {
         let time = match value {
@@ -83,18 +83,18 @@ fn grouping(args: &Args<'_>) -> Result<Grouping, Refused> {
             other => {
                 let got = other.go_type();
                 let why = format!("invalid dimension type:{got}, must be string or time.Duration");
-                return Err(Refused::Script(why));
+                return Err(ArgumentError::Script(why));
             }
         };
 
         if by.time.replace(time).is_some() {
-            return Err(Refused::Script("groupBy cannot have more than one time dimension".into()));
+            return Err(ArgumentError::Script("groupBy cannot have more than one time dimension".into()));
         }
     }
     Ok(by)
 }
 
-fn fill(args: &Args<'_>) -> Result<Result<Fill, String>, Refused> {
+fn fill(args: &Args<'_>) -> Result<Result<Fill, String>, ArgumentError> {
     args.exactly(1)?;
     Ok(match &args.values[0] {
         Value::Int(number) => Ok(Fill::Number(*number as f64)),

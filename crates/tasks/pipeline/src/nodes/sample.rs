@@ -1,6 +1,6 @@
 //! `|sample()`: passes every nth point of a group, or the points whose time is a multiple of a duration.
 
-use crate::args::{Args, Refused};
+use crate::args::{Args, ArgumentError};
 use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Message};
@@ -33,7 +33,7 @@ pub enum Sample {
     Every(i64),
 }
 
-fn rate(args: &Args<'_>) -> Result<Sample, Refused> {
+fn rate(args: &Args<'_>) -> Result<Sample, ArgumentError> {
     args.exactly(1)?;
     match args.values[0] {
         tick::Value::Int(n) => Ok(Sample::Count(n)),

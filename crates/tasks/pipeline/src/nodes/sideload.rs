@@ -17,7 +17,7 @@ pub use content::{Content, Datum, of_object};
 use super::default::{self, check_fields};
 use crate::edge::{Flow, Message, Run};
 use crate::node::needs::Need;
-use crate::node::{Answer, AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, NodeResponse};
 use crate::properties;
 use crate::reshard::Targets;
 use crate::state::{AnyStates, CHUNK, States};
@@ -40,9 +40,9 @@ pub static KIND: Kind = Kind {
     grouped: false,
     create: |a| {
         a.exactly(0)?;
-        Ok(Box::new(Definer::default()))
+        Ok(Box::new(SideloadDefinition::default()))
     },
-    properties: properties!(Definer {
+    properties: properties!(SideloadDefinition {
         "source" => |d, a| d.source = a.set()?,
         "order" => |d, a| d.order = a.rest(0)?,
         "field" => |d, a| {
@@ -63,15 +63,14 @@ const CONTENT: u32 = 0;
 const MEMORY: u32 = CHUNK as u32;
 
 #[derive(Debug, Default)]
-#[deprecated = "RENAME Definer SideloadDefinition"]
-pub struct Definer {
+pub struct SideloadDefinition {
     pub source: String,
     order: Vec<String>,
     pub fields: BTreeMap<String, tick::Value>,
     pub tags: BTreeMap<String, String>,
 }
 
-impl Definer {
+impl SideloadDefinition {
     /// Whether every point gets the node's values. A point for which an `order` template fails, because a tag is missing
     /// or too short to slice, keeps its own.
     pub fn always_overwrites(&self) -> bool {
@@ -119,7 +118,7 @@ fn field_value(value: &tick::Value) -> Option<Value> {
     }
 }
 
-impl Definition for Definer {
+impl Definition for SideloadDefinition {
     fn validate(&self, _parents: usize) -> Result<(), String> {
         check_fields(&self.fields, field_value)
     }
@@ -216,7 +215,12 @@ impl Node for Operator {
         }
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>, response: &Answer) -> Vec<Flow> {
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<SourceState>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
         match Content::decode(&response.bytes) {
             Ok(content) => replace(states, Arc::new(content)),
             Err(error) => cx.error(1, || format!("failed to reload the source: {error}")),

@@ -9,7 +9,7 @@ pub mod data;
 pub mod response;
 mod runner;
 
-use crate::args::{Args, Refused, same_name};
+use crate::args::{Args, ArgumentError, same_name};
 use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::nodes::alert::handlers::InlineKind;
@@ -42,7 +42,7 @@ pub struct Udf {
 
 impl Udf {
     /// Reads `@name()` behind an edge of some type.
-    pub fn new(functions: &Functions, call: &Args<'_>, edge: EdgeKind) -> Result<Udf, Refused> {
+    pub fn new(functions: &Functions, call: &Args<'_>, edge: EdgeKind) -> Result<Udf, ArgumentError> {
         let name = call.name;
         let info = match functions.get(name) {
             Some(Ok(info)) => info.clone(),
@@ -89,7 +89,7 @@ impl Definition for Udf {
         self.info.options.keys().cloned().collect()
     }
 
-    fn set_own(&mut self, _kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, Refused> {
+    fn set_own(&mut self, _kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, ArgumentError> {
         let Some((name, types)) = self.info.options.iter().find(|(name, _)| same_name(a.name, name)) else {
             return Ok(false);
         };

@@ -8,7 +8,7 @@
 
 use super::Shard;
 use crate::group::GroupBy;
-use crate::task::{Failure, Restored, Task};
+use crate::task::{Failure, RestoredLevels, Task};
 use model::{Name, Origin, Series, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -34,13 +34,12 @@ pub trait Sink {
 }
 
 /// Called with a key and its value.
-#[deprecated = "RENAME Each Visitor"]
-pub type Each<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Error>;
+pub type Visitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Error>;
 
 /// Returns what a save wrote.
 pub trait Source {
     /// Calls `visit` with every key under a prefix and its value, in order of keys.
-    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error>;
+    fn scan(&self, prefix: &[u8], visit: Visitor<'_>) -> Result<(), Error>;
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -155,7 +154,7 @@ pub struct SavedTask {
     /// The caller of [`Shard::load`] builds the task from this.
     pub definition: Arc<[u8]>,
     /// Event states that its alerts found in their topics when it was started.
-    pub restored: Restored,
+    pub restored: RestoredLevels,
     /// Set if the task has stopped working.
     pub failed: Option<Failure>,
 }

@@ -6,7 +6,7 @@ use crate::memory::Account;
 use crate::node::AnyNode;
 use crate::state::AnyStates;
 use crate::summary::Summary;
-use crate::task::{Failure, Restored, Task};
+use crate::task::{Failure, RestoredLevels, Task};
 use crate::task_index::{Arrivals, Reader, TaskIndex};
 use crate::traces::Traces;
 use crate::view::IncomingRun;
@@ -21,7 +21,7 @@ pub(crate) struct RunningTask {
     pub(crate) task: Arc<Task>,
     /// The caller builds the task again from this. The shard only keeps it.
     pub(crate) definition: Arc<[u8]>,
-    pub(crate) restored: Restored,
+    pub(crate) restored: RestoredLevels,
     /// By operator. Empty until [`RunningTask::allocate`], like `seen` and `traces`.
     pub(crate) states: Vec<Option<Box<dyn AnyStates>>>,
     /// The spaces of each operator's first input and output.

@@ -10,7 +10,7 @@ use crate::edge::{Flow, Mark, Message};
 use crate::fusion::Half;
 use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
-use crate::node::{Answer, Cx, Effects, Turn};
+use crate::node::{Cx, Effects, NodeResponse, Turn};
 use crate::pieces::Pace;
 use crate::task::{Operator, Task};
 use lambda::Env;
@@ -45,7 +45,7 @@ const MARKS_FIRST: usize = 1;
 pub(super) enum Cause<'a> {
     Tick,
     /// The node that made the call, and the response.
-    Response(usize, &'a Answer),
+    Response(usize, &'a NodeResponse),
     /// For each space, the groups whose TTL has expired.
     Expire(&'a [Vec<u32>]),
     /// For each node, whether it ends.
@@ -367,8 +367,13 @@ impl Shard {
     }
 
     /// Applies an entry of the log with the response to a call. It is ignored if the task or the node is gone.
-    #[deprecated = "RENAME answer apply_response"]
-    pub fn answer(&mut self, index: u64, clock: Time, response: &Answer, effects: &mut Effects) {
+    pub fn apply_response(
+        &mut self,
+        index: u64,
+        clock: Time,
+        response: &NodeResponse,
+        effects: &mut Effects,
+    ) {
         let Some(at) = self.position(&response.task) else { return };
         let running = &self.tasks[at];
         let named = running.task.names.iter().position(|name| *name == response.node);

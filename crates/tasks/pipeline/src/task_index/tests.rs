@@ -2,7 +2,7 @@
 
 use crate::fixture::{named_task, task};
 use crate::health::Verdict;
-use crate::task::Restored;
+use crate::task::RestoredLevels;
 use crate::{Effects, Shard, Task};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet};
 use std::sync::Arc;
@@ -35,7 +35,13 @@ fn origin(name: &str) -> Arc<Origin> {
 }
 
 fn start(shard: &mut Shard, task: &Arc<Task>) {
-    shard.reload((0, 0), task.clone(), Arc::from(&b""[..]), Restored::default(), &mut Effects::default());
+    shard.reload(
+        (0, 0),
+        task.clone(),
+        Arc::from(&b""[..]),
+        RestoredLevels::default(),
+        &mut Effects::default(),
+    );
 }
 
 fn run_of(name: &str, series: Vec<u32>, time: i64, first_line: u32) -> SourceRun {

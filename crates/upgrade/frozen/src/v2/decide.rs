@@ -3,7 +3,7 @@
 use super::{Machine, key};
 use crate::v3::Topic;
 use alert_types::aggregate::via;
-use alert_types::{Handler, HandlerSpec, Matching, Role, Source};
+use alert_types::{Handler, HandlerSpec, InhibitorSource as Source, Matching, Role};
 use model::{Event, Level, Name, Purpose, Time};
 use std::sync::Arc;
 

@@ -3,8 +3,8 @@
 use super::decide::Decision;
 use super::{Machine, REJOINING, key};
 use alert_types::history::MESSAGE_BYTES_MAX;
-use alert_types::{Cause, Change, Lost, clip};
-use catalog::Dropped;
+use alert_types::{Cause, Change, LostDelivery as Lost, clip};
+use catalog::DroppedDelivery as Dropped;
 use model::{Event, Name, Purpose};
 
 impl Machine<'_> {

@@ -1,7 +1,7 @@
 //! Derives the journal of version 3 for a member that became isolated in version 2.
 
 use super::{Machine, key};
-use alert_types::AlertKey;
+use alert_types::EventKey as AlertKey;
 use catalog::Catalog;
 use catalog::retired::Sent;
 use model::{Level, Time};

@@ -3,7 +3,7 @@
 use super::{Machine, Terms};
 use crate::v3::Timers;
 use alert_types::{DeliveryId, DropReason, HandlerSpec, NO_SHARD};
-use alerting::outbox::New;
+use alerting::outbox::NewDelivery as New;
 use model::{Event, Identity, Level, Name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Machine<'_> {
     }
 
     pub(super) fn drop_delivery(&mut self, id: DeliveryId, reason: DropReason, error: Option<&String>) {
-        if let Some(mut dropped) = self.outbox.give_up(id, reason) {
+        if let Some(mut dropped) = self.outbox.drop_delivery(id, reason) {
             dropped.error = error.cloned().unwrap_or(dropped.error);
             self.note_lost(dropped);
         }

@@ -1,6 +1,6 @@
 //! The records that only version 2 has.
 
-use alert_types::{AlertKey, HandlerSpec};
+use alert_types::{EventKey as AlertKey, HandlerSpec};
 use catalog::retired::Heard;
 use model::{Event, Level, Name, Time};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Records what an isolated member has sent, and corrects it once that member's points are processed.
 
 use super::{ALERTS_PER_COMMAND, Machine, REJOINING, Terms, key};
-use alert_types::AlertKey;
+use alert_types::EventKey as AlertKey;
 use catalog::MemberId;
 use catalog::retired::Heard;
 use model::{Event, EventState, Level, Name};

@@ -3,7 +3,7 @@
 use super::publish::deliveries;
 use super::{Machine, Terms, key};
 use alert_types::Delivery;
-use alerting::outbox::New;
+use alerting::outbox::NewDelivery as New;
 use catalog::Rejection;
 use model::{Event, Level, Name};
 use std::collections::BTreeMap;

@@ -5,8 +5,8 @@ use super::publish::deliveries;
 use super::records::Suppressed;
 use super::{ALERTS_PER_COMMAND, Machine, REJOINING, Terms, key};
 use crate::v3::Topic;
-use alert_types::{Ack, AlertKey, Labels, Silence, SilenceSpec, SilenceState};
-use alerting::outbox::New;
+use alert_types::{Ack, EventKey as AlertKey, Labels, Silence, SilenceSpec, SilenceState};
+use alerting::outbox::NewDelivery as New;
 use catalog::Rejection;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;
@@ -46,10 +46,12 @@ impl Machine<'_> {
     pub(super) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Rejection> {
         let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert_types::Error::Silence("the silence has already expired".into()).into());
+            return Err(
+                alert_types::DefinitionError::Silence("the silence has already expired".into()).into()
+            );
         }
         self.topics.silences.prune(now, &silence);
-        self.topics.silences.has_room(&silence)?;
+        self.topics.silences.check_capacity(&silence)?;
         self.topics.silences.put(silence);
         self.suppressed.release(&spec.id, now);
         Ok(())

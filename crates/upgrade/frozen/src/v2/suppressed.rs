@@ -1,7 +1,7 @@
 //! The events that silences have withheld, within a memory limit.
 
 use super::records::Suppressed;
-use alert_types::{AlertKey, event_bytes};
+use alert_types::{EventKey as AlertKey, event_bytes};
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;

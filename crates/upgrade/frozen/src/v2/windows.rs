@@ -4,7 +4,7 @@ use super::{ALERTS_PER_COMMAND, Machine, Terms, key};
 use crate::v3::Timers;
 use crate::v3::Topic;
 use alert_types::{Aggregate, Delivery, Escalate, Labels, Matching, Role};
-use alerting::outbox::New;
+use alerting::outbox::NewDelivery as New;
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 
 /// Bytes of the events that become one. A window with more is due immediately.

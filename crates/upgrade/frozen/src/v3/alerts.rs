@@ -34,7 +34,7 @@ impl Machine<'_> {
         let (mut published, mut lanes) = (Published::default(), Queued::default());
         for event in events {
             let decision = decide_in(order, &mut self.topics, event, now);
-            if decision.reason != Reason::AlreadyTaken {
+            if decision.reason != Reason::Replay {
                 self.mark_decision(event, &decision);
                 self.follow_decision(event, &decision, now);
                 self.note_change(event, &decision);

@@ -5,13 +5,13 @@ use super::dispatcher::group_id;
 use super::{Machine, Timers, Topic, Wake, rows};
 use alert_types::incident::Incident;
 use alert_types::notification::Urgency;
-use alert_types::{AlertKey, ESCALATE, NO_SHARD, RECEIVER_PREFIX, Role};
-use alerting::log::{self, Has, Listed, Listing, LogEntry, fingerprint};
+use alert_types::{ESCALATE, EventKey as AlertKey, NO_SHARD, RECEIVER_PREFIX, Role};
+use alerting::log::{self, KnownLevel as Has, ListedAlert as Listed, Listing, LogEntry, fingerprint};
 use alerting::record::Origin;
-use alerting::rejoin::Unconfirmed;
+use alerting::rejoin::UnconfirmedAlert as Unconfirmed;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::subscription::Tree;
-use alerting::{Alert, Alerting, Hold, HoldScope, MemberKey};
+use alerting::{Alert, AlertKey as MemberKey, Alerting, Hold, HoldScope};
 use catalog::key::Key;
 use catalog::received::RECEIVED;
 use catalog::retired::Sent;
@@ -19,8 +19,8 @@ use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-fn convert_sent(&Sent { level, time, at, index, member, isolated, history, .. }: &Sent) -> log::Sent {
-    log::Sent { level, time, at, index, member, isolated, history }
+fn convert_sent(&Sent { level, time, at, index, member, isolated, history, .. }: &Sent) -> log::LastDelivery {
+    log::LastDelivery { level, time, at, index, member, isolated, history }
 }
 
 impl Machine<'_> {
@@ -240,11 +240,11 @@ impl Machine<'_> {
     fn convert_group(&self, view: &mut Alerting, (name, key): &AlertKey) {
         let Some((topic, routes)) = self.topics.get(name).zip(self.routes()) else { return };
         let (id, is_isolated) = (group_id(&name[RECEIVER_PREFIX.len()..], key), self.journal.fork.is_some());
-        let listed = |view: &Alerting, (topic, id): AlertKey, alert: routing::Alert, is_confirmed| {
+        let listed = |view: &Alerting, (topic, id): AlertKey, alert: routing::RoutedAlert, is_confirmed| {
             let task =
                 view.topics.latest(&topic, &id).map(|alert| alert.source.task.clone()).unwrap_or_default();
             let (fingerprint, alert) =
-                (fingerprint(&id, &alert.labels), routing::Alert { ends: None, ..alert });
+                (fingerprint(&id, &alert.labels), routing::RoutedAlert { ends: None, ..alert });
             (
                 fingerprint,
                 Listed { key: MemberKey { topic, id, task }, alert, recoverable: true, is_confirmed },

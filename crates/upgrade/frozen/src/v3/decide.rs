@@ -53,7 +53,7 @@ pub fn decide(topics: &mut Topics, event: &Arc<Event>, now: Time) -> Decision {
 pub fn decide_in(order: Order, topics: &mut Topics, event: &Arc<Event>, now: Time) -> Decision {
     let identity = event.identity;
     let mut decision =
-        Decision { identity, reason: Reason::AlreadyTaken, topics: Vec::new(), corrected: Vec::new() };
+        Decision { identity, reason: Reason::Replay, topics: Vec::new(), corrected: Vec::new() };
     if !topics.marks.take(order, event) {
         return decision;
     }
@@ -69,7 +69,7 @@ pub fn decide_in(order: Order, topics: &mut Topics, event: &Arc<Event>, now: Tim
             Reason::Inhibited
         }
         Purpose::Alert if event.topics.is_empty() => Reason::NoTopic,
-        Purpose::Alert => Reason::Taken,
+        Purpose::Alert => Reason::Accepted,
         Purpose::Inhibit | Purpose::Restore | Purpose::Recover => Reason::NoAlert,
     };
     match event.purpose {
@@ -112,7 +112,7 @@ fn decide_topics(topics: &mut Topics, event: &Arc<Event>, reason: Reason, now: T
         }
         let topic = topics.entry(&name);
         let opened = !topic.is_open();
-        let remembered = topic.update(&id, state.clone(), reason == Reason::Taken);
+        let remembered = topic.update(&id, state.clone(), reason == Reason::Accepted);
         let new_tags = topic.set_tags(&id, &event.tags);
         let mut offer = offer(topics, (&name, &id), event, Occasion::Event(remembered.previous_level), now);
         for (handler, verdict) in &mut offer.handlers {

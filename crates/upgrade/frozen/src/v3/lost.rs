@@ -5,7 +5,7 @@ use super::*;
 impl Machine<'_> {
     /// Gives up a delivery. `error` is the failure of the last attempt, if it was not reported before.
     pub(crate) fn give_up(&mut self, id: DeliveryId, reason: DropReason, error: Option<&String>) -> Outcome {
-        let dropped = self.outbox.give_up(id, reason);
+        let dropped = self.outbox.drop_delivery(id, reason);
         let mut dropped: Vec<Dropped> = dropped.into_iter().collect();
         if let (Some(dropped), Some(error)) = (dropped.first_mut(), error) {
             dropped.error.clone_from(error);

@@ -159,7 +159,7 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
         (Some(refusal), _) => refusal,
         // A repeated event is passed on, but not a change to the level that the receiver already has.
         _ if previous == level && (is_recheck || is_change) => Verdict::Suppressed,
-        _ if !event.via.is_empty() && event.via.contains(&via(topic, receiver)) => Verdict::Circle,
+        _ if !event.via.is_empty() && event.via.contains(&via(topic, receiver)) => Verdict::Cycle,
         (None, Occasion::Recheck(has_room)) if !has_room(topic, receiver) => {
             return (Verdict::Suppressed, Effect::Waits(Wake::Room(topic.clone(), receiver.clone())));
         }

@@ -1,8 +1,10 @@
 //! Version 3 queues the notification of a group as an event with a data row for each alert.
 
 use alert_types::incident::Incident;
-use alert_types::notification::{Alert, Notification, Occasion, Urgency, texts};
-use alert_types::{AlertKey, Delivery, RECEIVER_PREFIX};
+use alert_types::notification::{
+    Notification, Occasion, RoutedAlert as Alert, Urgency, string_pairs as texts,
+};
+use alert_types::{Delivery, EventKey as AlertKey, RECEIVER_PREFIX};
 use model::{Event, Identity, Level, Name, Row, TagSet, Value};
 use std::sync::Arc;
 

@@ -9,14 +9,14 @@ impl Machine<'_> {
     pub(crate) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<Outcome, Rejection> {
         let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert_types::Error::Silence(
+            return Err(alert_types::DefinitionError::Silence(
                 "the silence has already expired: set a later end time".into(),
             )
             .into());
         }
         let silences = &mut self.topics.silences;
         silences.prune(now, &silence);
-        silences.has_room(&silence)?;
+        silences.check_capacity(&silence)?;
         silences.put(silence);
         self.silence_changed(&spec.id);
         Ok(Outcome::Done)

@@ -13,7 +13,7 @@ pub trait Timers {
 impl Timers for Outbox {
     fn enforce(&mut self, lane: &(Name, Name), limits: &OutboxLimits, now: Time) -> Vec<Dropped> {
         std::iter::from_fn(|| {
-            self.excess(lane, limits, now).and_then(|(id, reason)| self.give_up(id, reason))
+            self.excess(lane, limits, now).and_then(|(id, reason)| self.drop_delivery(id, reason))
         })
         .collect()
     }

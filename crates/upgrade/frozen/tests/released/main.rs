@@ -3,7 +3,7 @@
 mod commands;
 mod v4;
 
-use alerting::log::Has;
+use alerting::log::KnownLevel;
 use catalog::rejoin::Report;
 use catalog::version::OLDEST;
 use catalog::{Catalog, Command};
@@ -92,7 +92,9 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
         let mut digests = 0;
         for commands in commands::log_of_version_3(seed as u64).chunks(STRIDE) {
             catalog = store.catalog();
-            for (index, command) in commands.iter() { _ = frozen::apply(&mut catalog, *index, command); }
+            for (index, command) in commands.iter() {
+                _ = frozen::apply(&mut catalog, *index, command);
+            }
             store.save(&mut catalog);
             digests ^= catalog.digest();
         }
@@ -124,7 +126,7 @@ fn expected_reports(mut catalog: Catalog) -> Vec<Report> {
         let id = timer.event.state.id.as_str().into();
         let Some(key) = log.key(&timer.topic, &timer.handler.id, &id) else { continue };
         log.edit(&key, |entry| {
-            entry.has = Has::Level(Level::Ok);
+            entry.has = KnownLevel::Level(Level::Ok);
             entry.since = Some(timer.created);
         });
     }

@@ -7,7 +7,7 @@ use crate::progress::Progress;
 use crate::transcode::{self, UNKNOWN_VARIANT, transcode};
 use cluster::raft::{LocalEntry, append_local, begin_local};
 use model::{Name, Time};
-use pipeline::task::Restored;
+use pipeline::task::RestoredLevels;
 use shard::entry::{Sources, group, kind};
 use store::Record;
 
@@ -140,7 +140,7 @@ impl Migration<'_> {
                 let (id, run) = self.runs.convert(&t.take::<Vec<u8>>()?)?;
                 t.put((START, run.encode()))?;
                 running.insert(id, run);
-                t.copy::<Restored>()?;
+                t.copy::<RestoredLevels>()?;
                 if variant == START { t.put(Sources::new()) } else { t.copy::<Sources>() }
             }
             _ => UNKNOWN_VARIANT,

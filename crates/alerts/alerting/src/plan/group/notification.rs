@@ -1,11 +1,11 @@
 //! Builds the notification of a routed group, and the log entry that follows from it.
 
 use super::survey::{Fate, FormerAlert, Survey};
-use crate::log::{GroupKey, Listed, Listing, digest};
-use crate::plan::{Action, Planned, Reason};
+use crate::log::{GroupKey, ListedAlert, Listing, digest};
+use crate::plan::{Action, PlannedNotification, Reason};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
-use crate::{Alert, Hold, MemberKey};
+use crate::{Alert, AlertKey, Hold};
 use alert_types::ReceiverKind;
 use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::notification::{Occasion, Urgency};
@@ -25,7 +25,7 @@ impl Survey<'_> {
             incident = incident.paged();
         }
 
-        let mut shown: Vec<&(u64, Listed)> =
+        let mut shown: Vec<&(u64, ListedAlert)> =
             alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
         let history = self.history(&shown);
@@ -59,7 +59,7 @@ impl Survey<'_> {
 
         let previous_level =
             self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
-        Action::Send(Box::new(Planned {
+        Action::Send(Box::new(PlannedNotification {
             event: Arc::new(notification.summary(Identity::default(), previous_level)),
             previous_level,
             variant: history,
@@ -86,7 +86,7 @@ impl Survey<'_> {
     }
 
     /// The log entry after a notification. The confirmed alerts are in that notification.
-    fn listing(&self) -> Vec<(u64, Listed)> {
+    fn listing(&self) -> Vec<(u64, ListedAlert)> {
         let has_unheld = self.has_unheld();
         let mut alerts = Vec::new();
 
@@ -103,7 +103,7 @@ impl Survey<'_> {
             let listed = match fate {
                 Fate::Firing(hold) => held(listed, hold.as_ref(), has_unheld),
                 Fate::Ended(next) => self.ended(listed, *next),
-                Fate::EndedSilently => Listed { is_confirmed: false, ..self.ended(listed, None) },
+                Fate::EndedSilently => ListedAlert { is_confirmed: false, ..self.ended(listed, None) },
             };
             alerts.push((*id, listed));
         }
@@ -111,8 +111,8 @@ impl Survey<'_> {
     }
 
     /// A listed alert as resolved. `next` is the record that has followed it.
-    fn ended(&self, listed: &Listed, next: Option<&Alert>) -> Listed {
-        let mut ended = Listed { is_confirmed: true, ..listed.clone() };
+    fn ended(&self, listed: &ListedAlert, next: Option<&Alert>) -> ListedAlert {
+        let mut ended = ListedAlert { is_confirmed: true, ..listed.clone() };
         ended.alert.ends = Some(next.map_or(self.context.now, |alert| alert.phase.event_time));
         let Some(recovery) = next.filter(|alert| !alert.is_firing()) else { return ended };
 
@@ -125,7 +125,7 @@ impl Survey<'_> {
     }
 
     /// Digests what both sides of a partition share of a notification, for its idempotency key.
-    fn history(&self, shown: &[&(u64, Listed)]) -> u64 {
+    fn history(&self, shown: &[&(u64, ListedAlert)]) -> u64 {
         let mut history = self.entry.history();
         for (id, listed) in shown {
             let phase = match self.current.get(id) {
@@ -152,7 +152,7 @@ impl Survey<'_> {
         }
     }
 
-    fn content(&self, alerts: Vec<(u64, Listed)>, incident: Incident) -> Content {
+    fn content(&self, alerts: Vec<(u64, ListedAlert)>, incident: Incident) -> Content {
         Content::of_group(
             self.state.revision,
             Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts, incident },
@@ -161,21 +161,21 @@ impl Survey<'_> {
 }
 
 /// A listed alert that is held or rerouted. It is left out of the notification, unless the group would then look resolved.
-fn held(listed: &Listed, hold: Option<&Hold>, has_unheld: bool) -> Listed {
+fn held(listed: &ListedAlert, hold: Option<&Hold>, has_unheld: bool) -> ListedAlert {
     let is_shown_anyway = match hold {
         Some(Hold::Acknowledged) => true,
         Some(Hold::Unconfirmed) => listed.is_confirmed,
         _ => false,
     };
-    Listed { is_confirmed: is_shown_anyway || !has_unheld, ..listed.clone() }
+    ListedAlert { is_confirmed: is_shown_anyway || !has_unheld, ..listed.clone() }
 }
 
 /// A firing alert as a notification lists it.
-pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
+pub(crate) fn listed(key: &AlertKey, alert: &Alert, labels: TagSet) -> ListedAlert {
     let annotations = alert.routed_annotations();
     let level = alert.level();
     let starts = alert.starts();
-    let shown = routing::Alert { labels, annotations, level, starts, ends: None };
+    let shown = routing::RoutedAlert { labels, annotations, level, starts, ends: None };
     let recoverable = alert.source.recoverable || alert.source.is_summary();
-    Listed { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
+    ListedAlert { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
 }

@@ -1,13 +1,13 @@
 //! Compares the alerts of a routed group with those that a receiver was last notified of.
 
 use crate::groups::{Group, GroupName};
-use crate::log::{EntryKind, GroupKey, Listed, LogEntry, fingerprint};
+use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry, fingerprint};
 use crate::plan::Context;
 use crate::received::RECEIVED;
 use crate::record::Origin;
 use crate::scripts::TaskState;
-use crate::{Alert, Alerting, Hold, HoldScope, MemberKey};
-use alert_types::AlertKey;
+use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
+use alert_types::EventKey;
 use model::{Name, TagSet, Time};
 use routing::Timing;
 use std::borrow::Cow;
@@ -26,17 +26,17 @@ pub(super) struct Survey<'a> {
 
 /// A firing alert of the group.
 pub(super) struct CurrentAlert<'a> {
-    pub key: &'a MemberKey,
+    pub key: &'a AlertKey,
     pub alert: &'a Alert,
     pub labels: TagSet,
     pub hold: Option<Hold>,
     /// What the receiver has of it.
-    pub listed: Option<&'a Listed>,
+    pub listed: Option<&'a ListedAlert>,
 }
 
 /// An alert that the receiver has, and that has left the group.
 pub(super) struct FormerAlert<'a> {
-    pub listed: Cow<'a, Listed>,
+    pub listed: Cow<'a, ListedAlert>,
     pub fate: Fate<'a>,
 }
 
@@ -84,7 +84,7 @@ impl<'a> Survey<'a> {
     }
 
     /// See [`Plan::awaited`](crate::plan::Plan::awaited).
-    pub fn awaited(&self) -> Vec<AlertKey> {
+    pub fn awaited(&self) -> Vec<EventKey> {
         self.former_firing().map(|(listed, _)| listed.key.event_key()).collect()
     }
 
@@ -93,12 +93,12 @@ impl<'a> Survey<'a> {
     }
 
     /// The firing alerts that the receiver has, each with its hold.
-    pub fn still_listed(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
+    pub fn still_listed(&self) -> impl Iterator<Item = (&ListedAlert, &Option<Hold>)> {
         let current = self.current.values().filter_map(|current| Some((current.listed?, &current.hold)));
         current.chain(self.former_firing())
     }
 
-    fn former_firing(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
+    fn former_firing(&self) -> impl Iterator<Item = (&ListedAlert, &Option<Hold>)> {
         self.former.values().filter_map(|former| match &former.fate {
             Fate::Firing(hold) => Some((&*former.listed, hold)),
             Fate::Ended(_) | Fate::EndedSilently => None,
@@ -155,7 +155,7 @@ fn current_alerts<'a>(
     now: Time,
 ) -> BTreeMap<u64, CurrentAlert<'a>> {
     let mut alerts: BTreeMap<u64, CurrentAlert<'a>> = BTreeMap::new();
-    for key in &group.members {
+    for key in &group.alerts {
         let Some(alert) = state.topics.by_key(key) else { continue };
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(&key.id, &labels);
@@ -173,7 +173,7 @@ fn current_alerts<'a>(
     alerts
 }
 
-fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
+fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, now: Time) -> Fate<'a> {
     let key = &listed.key;
     if state.awaits_backfill(&key.topic, &key.id) {
         return Fate::Firing(Some(Hold::Unconfirmed));
@@ -184,7 +184,7 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
         return Fate::EndedSilently;
     }
 
-    let is_in_group = group.is_some_and(|group| group.members.contains(key));
+    let is_in_group = group.is_some_and(|group| group.alerts.contains(key));
     let is_same_occurrence = alert.is_firing() && alert.starts() == listed.alert.starts;
     let is_rerouted = !is_in_group && is_same_occurrence && alert.level() == listed.alert.level;
     if is_rerouted {
@@ -201,7 +201,7 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
 }
 
 /// A task takes over the record of an imported alert or of a stopped task, which changes its key. That is no recovery.
-fn fate_without_record<'a>(state: &Alerting, listed: &Listed) -> Fate<'a> {
+fn fate_without_record<'a>(state: &Alerting, listed: &ListedAlert) -> Fate<'a> {
     let key = &listed.key;
     let is_task_stopped = state.scripts.tasks.get(&key.task) == Some(&TaskState::Stopped);
 
@@ -216,23 +216,23 @@ fn fate_without_record<'a>(state: &Alerting, listed: &Listed) -> Fate<'a> {
     if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently }
 }
 
-pub(crate) fn is_acknowledged(state: &Alerting, Listed { key, .. }: &Listed) -> bool {
+pub(crate) fn is_acknowledged(state: &Alerting, ListedAlert { key, .. }: &ListedAlert) -> bool {
     state.topics.by_key(key).is_some_and(|alert| alert.ack.is_some())
 }
 
 /// Whether the topic has an event from after the start of the listed occurrence.
-pub(crate) fn has_later_event(state: &Alerting, Listed { key, alert, .. }: &Listed) -> bool {
+pub(crate) fn has_later_event(state: &Alerting, ListedAlert { key, alert, .. }: &ListedAlert) -> bool {
     state.topics.latest(&key.topic, &key.id).is_some_and(|latest| latest.state.time > alert.starts)
 }
 
 /// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
-fn as_known<'a>(state: &Alerting, listed: &'a Listed) -> Cow<'a, Listed> {
-    let MemberKey { topic, id, task } = &listed.key;
+fn as_known<'a>(state: &Alerting, listed: &'a ListedAlert) -> Cow<'a, ListedAlert> {
+    let AlertKey { topic, id, task } = &listed.key;
     let has_recovered = state.awaits_backfill(topic, id)
         && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
         && has_later_event(state, listed);
     if has_recovered {
-        Cow::Owned(Listed { is_confirmed: false, ..listed.clone() })
+        Cow::Owned(ListedAlert { is_confirmed: false, ..listed.clone() })
     } else {
         Cow::Borrowed(listed)
     }

@@ -2,11 +2,11 @@
 //! the next occurrence would not page.
 
 use crate::displaced::HANDOVER_MAX;
-use crate::log::{EntryKind, GroupKey, Listed, Listing, ReceiverId};
+use crate::log::{EntryKind, GroupKey, ListedAlert, Listing, ReceiverId};
 use crate::plan::group::{flush_schedule, has_later_event};
-use crate::plan::{Action, Context, Latest, members, plan};
-use crate::subscription::Mode;
-use crate::{Alerting, MemberKey};
+use crate::plan::{Action, Context, LatestValues, firing_alerts, plan};
+use crate::subscription::DeliveryMode;
+use crate::{AlertKey, Alerting};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -15,7 +15,7 @@ struct Search<'a> {
     state: &'a Alerting,
     context: Context<'a>,
     /// When alerts recovered whose records were replaced since.
-    recovered_at: BTreeMap<MemberKey, Vec<Time>>,
+    recovered_at: BTreeMap<AlertKey, Vec<Time>>,
 }
 
 /// The listed alerts that were resolved at a flush of their group.
@@ -26,16 +26,19 @@ pub(super) fn unrecorded(
 ) -> Vec<(GroupKey, Listing)> {
     let mut recovered_at: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (topic, record) in state.displaced.iter().filter(|(_, record)| !record.is_firing()) {
-        let key = MemberKey::new(topic, &record.state.id.as_str().into(), record);
+        let key = AlertKey::new(topic, &record.state.id.as_str().into(), record);
         recovered_at.entry(key).or_default().push(record.phase.since);
     }
 
-    let search =
-        Search { state, context: Context { now, released: None, latest: &Latest::new() }, recovered_at };
+    let search = Search {
+        state,
+        context: Context { now, released: None, latest: &LatestValues::new() },
+        recovered_at,
+    };
     let mut found = Vec::new();
     for receiver in receivers {
         let Some(subscription) = state.subscription(*receiver) else { continue };
-        if !matches!(subscription.mode, Mode::Routed(integration) if integration.send_resolved) {
+        if !matches!(subscription.mode, DeliveryMode::Routed(integration) if integration.send_resolved) {
             continue;
         }
         for (key, _) in state.log.of_receiver(*receiver) {
@@ -52,9 +55,11 @@ impl Search<'_> {
         let notified_at = logged.notified_at();
 
         // An occurrence can continue under another task or topic than the listed one.
-        let firing: BTreeSet<_> =
-            members(self.state, key).into_iter().map(|alert| (&*alert.state.id, alert.starts())).collect();
-        let has_ended = |listed: &Listed| !firing.contains(&(&*listed.key.id, listed.alert.starts));
+        let firing: BTreeSet<_> = firing_alerts(self.state, key)
+            .into_iter()
+            .map(|alert| (&*alert.state.id, alert.starts()))
+            .collect();
+        let has_ended = |listed: &ListedAlert| !firing.contains(&(&*listed.key.id, listed.alert.starts));
         let ended = listing.alerts.iter().filter(|(_, listed)| listed.is_confirmed && has_ended(listed));
         let resolved: Vec<_> =
             ended.filter_map(|entry| Some((entry, self.resolved_during(&entry.1, notified_at)?))).collect();
@@ -71,7 +76,7 @@ impl Search<'_> {
     }
 
     /// The period from a listed alert's first recovery until it last began to fire. Without a known start, it covers the whole handover.
-    fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
+    fn resolved_during(&self, listed: &ListedAlert, notified_at: Option<Time>) -> Option<Range<Time>> {
         let key = &listed.key;
         let now = self.context.now;
 

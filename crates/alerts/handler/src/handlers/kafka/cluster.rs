@@ -2,7 +2,7 @@
 
 use crate::http::Clients;
 use crate::oauth::{Grant, Tokens};
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use config::tables::Kafka;
 use http_client::{Tls, root_cause};
 use parking_lot::Mutex;
@@ -244,9 +244,9 @@ fn failed(error: &Error) -> DeliveryError {
 
     match code {
         P::MessageTooLarge | P::RecordListTooLarge => {
-            DeliveryError::lasting(FAILED, code).caused_by(Cause::Content)
+            DeliveryError::permanent(FAILED, code).caused_by(FailureCause::Content)
         }
-        P::InvalidTopicException | P::TopicAuthorizationFailed => DeliveryError::lasting(FAILED, code),
+        P::InvalidTopicException | P::TopicAuthorizationFailed => DeliveryError::permanent(FAILED, code),
         _ => DeliveryError::retryable(FAILED, code),
     }
 }

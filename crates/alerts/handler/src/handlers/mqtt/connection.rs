@@ -1,7 +1,7 @@
 //! The connections to the MQTT brokers of the configuration, one for each. All handlers share them.
 
 use crate::http::chain;
-use crate::{Cause, DeliveryError};
+use crate::{DeliveryError, FailureCause};
 use config::Config;
 use config::tables::Mqtt;
 use http_client::Tls;
@@ -75,9 +75,8 @@ impl Broker {
         options: PublishOptions,
     ) -> Result<(), DeliveryError> {
         if message.len() > BYTES_MAX {
-            return Err(
-                DeliveryError::lasting(FAILED, "the message is too long for MQTT").caused_by(Cause::Content)
-            );
+            return Err(DeliveryError::permanent(FAILED, "the message is too long for MQTT")
+                .caused_by(FailureCause::Content));
         }
 
         let failed = |why| {
@@ -110,7 +109,7 @@ impl Broker {
             disconnects += 1;
             if disconnects == 2 {
                 let error = failed(format!("the broker disconnects when it gets this message: {why}"));
-                return Err(DeliveryError { retryable: false, ..error.caused_by(Cause::Content) });
+                return Err(DeliveryError { retryable: false, ..error.caused_by(FailureCause::Content) });
             }
         }
     }

@@ -8,7 +8,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode};
 use http_body_util::{BodyExt, Full};
-use inputs::{Error, Lines, Packed, otlp};
+use inputs::{EncodedBody, Error, Lines, otlp};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,19 +25,19 @@ pub async fn export(mut call: Call) -> Reply {
     let reader = otlp_reader(&call);
     let parse = |body: &[u8], lines: &mut Lines<'_>| reader.protobuf(body, lines);
     match ingest(&mut call, destination, |body| packed(body, &encoding), parse).await {
-        Ok((written, ())) => reply(&framed(&otlp::protobuf_answer(&written)), &Status::new(Code::Ok, "")),
+        Ok((written, ())) => reply(&framed(&otlp::protobuf_response(&written)), &Status::new(Code::Ok, "")),
         Err(refused) => reply(&[], &Status::new(code(refused.status), refused.error_text())),
     }
 }
 
 /// The only message of a body. `encoding` applies only if the message is flagged as compressed.
-fn packed<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+fn packed<'b>(body: &'b [u8], encoding: &str) -> Result<EncodedBody<'b>, Error> {
     match body.split_first_chunk::<5>() {
         Some(([flag, length @ ..], message)) if u32::from_be_bytes(*length) as usize == message.len() => {
             match (flag, encoding) {
-                (0, _) => Ok(Packed::Plain(message)),
-                (_, "gzip") => Ok(Packed::Gzip(message)),
-                (_, "deflate") => Ok(Packed::Deflate(message)),
+                (0, _) => Ok(EncodedBody::Plain(message)),
+                (_, "gzip") => Ok(EncodedBody::Gzip(message)),
+                (_, "deflate") => Ok(EncodedBody::Deflate(message)),
                 _ => Err(Error::Malformed("unknown compression: use gzip, deflate or none".to_owned())),
             }
         }
@@ -76,8 +76,8 @@ mod tests {
     fn the_encoding_applies_only_to_compressed_messages() {
         let plain = b"\0\0\0\0\x01x";
         let compressed = b"\x01\0\0\0\x01x";
-        assert!(matches!(packed(plain, "zstd"), Ok(Packed::Plain(b"x"))));
-        assert!(matches!(packed(compressed, "deflate"), Ok(Packed::Deflate(b"x"))));
+        assert!(matches!(packed(plain, "zstd"), Ok(EncodedBody::Plain(b"x"))));
+        assert!(matches!(packed(compressed, "deflate"), Ok(EncodedBody::Deflate(b"x"))));
         let unknown = Error::Malformed("unknown compression: use gzip, deflate or none".to_owned());
         assert_eq!(packed(compressed, "zstd").err(), Some(unknown));
     }

@@ -106,10 +106,12 @@ impl<'r, 'e> Text<'r, 'e> {
         let Text { memory, points, .. } = self;
         let overhead = write_bytes(text) - text.len();
         if !memory.grow(text.len()) {
-            return Err(Refusal::NoMemory(memory.no_room(points.bytes() as usize + text.len() + overhead)));
+            return Err(Refusal::NoMemory(
+                memory.exhausted_error(points.bytes() as usize + text.len() + overhead),
+            ));
         }
         if !points.grow(overhead) {
-            return Err(Refusal::NoMemory(memory.no_room(points.bytes() as usize + overhead)));
+            return Err(Refusal::NoMemory(memory.exhausted_error(points.bytes() as usize + overhead)));
         }
 
         check(self.received, self.max)?;

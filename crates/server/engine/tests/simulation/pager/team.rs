@@ -9,7 +9,7 @@ use crate::simulation::member::Client;
 use crate::simulation::points;
 use crate::simulation::writers::{Clients, write_lines};
 use alert_types::SilenceSpec;
-use alerting::record::Selected;
+use alerting::record::SelectedAlert;
 use engine::{Engine, TaskChange, TaskError};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub fn host_name(host: usize) -> String {
 
 /// The engine that accepts silences and acknowledgements.
 fn on_call(engine: Arc<Engine>) -> Arc<Engine> {
-    engine.alone().unwrap_or(engine)
+    engine.isolated_engine().unwrap_or(engine)
 }
 
 impl Team {
@@ -175,7 +175,7 @@ impl Team {
                 let firing = topic
                     .firing()
                     .filter(|(alert_id, alert)| ***alert_id == *id && *alert.source.task == *task);
-                alerts.extend(firing.map(|(id, alert)| Selected {
+                alerts.extend(firing.map(|(id, alert)| SelectedAlert {
                     topic: name.clone(),
                     id: id.clone(),
                     task: Some(task.into()),

@@ -2,7 +2,7 @@
 //! anonymous topic, with the options that topic handlers have. The crate `handler` describes the kinds, and
 //! the caller of the compiler passes them in.
 
-use crate::args::{Args, Refused, same_name};
+use crate::args::{Args, ArgumentError, same_name};
 use crate::node::needs::InlineHandler;
 use serde_json::{Map, Value};
 
@@ -21,13 +21,13 @@ pub(super) enum Receiver {
 
 impl InlineKind {
     /// Adds the properties to the error about too many arguments, such as those of `.slack('#alerts')`.
-    fn hint(&self, refused: Refused) -> Refused {
+    fn hint(&self, refused: ArgumentError) -> ArgumentError {
         match (refused, self.properties.as_slice()) {
-            (Refused::TooMany(why), [first, ..]) => {
+            (ArgumentError::TooMany(why), [first, ..]) => {
                 let method = self.method.name;
                 let names = self.properties.iter().map(|property| property.name);
                 let names = names.collect::<Vec<_>>().join(", ");
-                Refused::Here(format!("{why}; write .{method}().{}(…). It has: {names}", first.name))
+                ArgumentError::Here(format!("{why}; write .{method}().{}(…). It has: {names}", first.name))
             }
             (refused, _) => refused,
         }
@@ -43,7 +43,7 @@ pub(super) struct ScriptHandler {
 
 impl ScriptHandler {
     /// Returns `None` if no handler is opened by that name.
-    pub fn open(kinds: &[InlineKind], a: &Args<'_>) -> Result<Option<ScriptHandler>, Refused> {
+    pub fn open(kinds: &[InlineKind], a: &Args<'_>) -> Result<Option<ScriptHandler>, ArgumentError> {
         if let Some(kind) = kinds.iter().find(|kind| same_name(a.name, kind.method.name)) {
             let opened = (kind.method.open)(a).map_err(|refused| kind.hint(refused))?;
             let options = opened.into_iter().map(|(name, value)| (name.to_owned(), value));
@@ -57,7 +57,7 @@ impl ScriptHandler {
     }
 
     /// Sets a property. Returns false if the handler does not have it.
-    pub fn set(&mut self, a: &Args<'_>) -> Result<bool, Refused> {
+    pub fn set(&mut self, a: &Args<'_>) -> Result<bool, ArgumentError> {
         let Some(property) = self.kind.properties.iter().find(|property| same_name(a.name, property.name))
         else {
             return Ok(false);

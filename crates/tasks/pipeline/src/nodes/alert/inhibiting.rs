@@ -4,7 +4,7 @@
 use super::memory::Memory;
 use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
-use crate::endpoint::Shown;
+use crate::endpoint::EndpointRow;
 use crate::node::{Cx, LatestRequest, LiveRequest, Node};
 use crate::reshard::Targets;
 use crate::state::{States, Trailer};
@@ -34,7 +34,7 @@ impl Node for InhibitingOperator {
         self.0.mark(cx, states, input, marks)
     }
 
-    fn show(&self, states: &States<Memory>) -> Vec<Shown> {
+    fn show(&self, states: &States<Memory>) -> Vec<EndpointRow> {
         Node::show(&self.0, states)
     }
 

@@ -22,7 +22,7 @@ use super::watched::WatchedValue;
 use super::{Alert, InhibitRule};
 use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
-use crate::endpoint::Shown;
+use crate::endpoint::EndpointRow;
 use crate::lookback::Lookback;
 use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
 use crate::reshard::Targets;
@@ -205,11 +205,11 @@ impl Node for Operator {
     }
 
     /// The pending alerts, and one conflict between the series of a group.
-    fn show(&self, states: &States<Memory>) -> Vec<Shown> {
+    fn show(&self, states: &States<Memory>) -> Vec<EndpointRow> {
         let pending = states.iter().filter_map(|(_, memory)| self.pending_row(memory));
         let is_read = |tag: &str| self.rules.reads(tag);
         let conflict = states.iter().find_map(|(_, memory)| memory.conflict.as_ref()?.row(is_read));
-        pending.chain(conflict).map(|row| Shown { since: (0, 0), row: Some(row.into()) }).collect()
+        pending.chain(conflict).map(|row| EndpointRow { since: (0, 0), row: Some(row.into()) }).collect()
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {

@@ -6,7 +6,7 @@ mod details;
 use crate::node::Server;
 use crate::tag_map::TagMap;
 use model::{Event, Level, Name, TagSet, Time};
-use template::{Element, Encoded, Map, Object, Slot, Template, TimeZone, Value};
+use template::{Element, JsonOutcome, Map, Object, Slot, Template, TimeZone, Value};
 
 pub(crate) struct Templates {
     id: Template,
@@ -258,7 +258,7 @@ impl Object for DetailsInfo<'_> {
         &DETAILS_INFO
     }
 
-    fn json_in_html(&self, out: &mut String) -> Encoded {
+    fn json_in_html(&self, out: &mut String) -> JsonOutcome {
         details::put(out, &self.info, self.message)
     }
 }

@@ -6,7 +6,7 @@ use crate::compile::compile_with;
 use crate::node::{Effects, Server};
 use crate::nodes::deadman;
 use crate::shard::Shard;
-use crate::task::{Restored, Task};
+use crate::task::{RestoredLevels, Task};
 use jiff::tz::TimeZone;
 use model::{Column, Entry, Event, Kind, Level, Origin, Series, SourceRun, TagSet, Time};
 use proptest::prelude::*;
@@ -73,7 +73,7 @@ fn entry(points: &[Point], known: &mut Vec<u8>) -> Entry {
 }
 
 /// Runs a script on points in entries of `cut`. Returns the events and the number of errors.
-fn run(script: &str, restored: Restored, points: &[Point], cut: usize) -> (Vec<Event>, u64) {
+fn run(script: &str, restored: RestoredLevels, points: &[Point], cut: usize) -> (Vec<Event>, u64) {
     let task = task(script);
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::from(&b""[..]), restored);
@@ -102,7 +102,7 @@ fn an_alert_resumes_from_the_levels_in_its_topics() {
     let script = "stream|from().measurement('m').groupBy('h')|alert().id('{{ .Group }}').details('')
         .crit(lambda: \"v\" > 30).stateChangesOnly().topic('t')";
     let events = [("h=1".to_owned(), (Level::Critical, 5)), ("h=2".to_owned(), (Level::Warning, 7))];
-    let restored = Restored(BTreeMap::from([("alert2".to_owned(), BTreeMap::from(events))]));
+    let restored = RestoredLevels(BTreeMap::from([("alert2".to_owned(), BTreeMap::from(events))]));
 
     let points = [
         (1, Some(35), 10),
@@ -131,7 +131,7 @@ fn levels_of_another_node_are_not_restored() {
     let script =
         "stream|from().measurement('m')|alert().id('e').details('').crit(lambda: \"v\" > 30).topic('t')";
     let events = BTreeMap::from([("e".to_owned(), (Level::Critical, 5))]);
-    let restored = Restored(BTreeMap::from([("alert3".to_owned(), events)]));
+    let restored = RestoredLevels(BTreeMap::from([("alert3".to_owned(), events)]));
     assert_eq!(run(script, restored, &[(1, Some(0), 10)], 1).0, []);
 }
 
@@ -153,7 +153,7 @@ fn an_event_names_its_topics_and_counts() {
         "stream|from().measurement('m').groupBy('h')|alert().category('c').id('e').message('x').details('')
         .info(lambda: \"v\" > 10).crit(lambda: \"v\" > 30).topic('t').log('/tmp/x')";
     let (events, _) =
-        run(script, Restored::default(), &[(1, Some(15), 1), (1, Some(35), 2), (1, Some(0), 3)], 3);
+        run(script, RestoredLevels::default(), &[(1, Some(15), 1), (1, Some(35), 2), (1, Some(0), 3)], 3);
     assert_eq!(events.len(), 3);
 
     for (sequence, event) in events.iter().enumerate() {
@@ -341,7 +341,7 @@ proptest! {
             let event = group.feed(&config, value, time, &mut errors);
             expected.extend(event.map(|e| (format!("h={host}"), e.0, e.1, e.2, e.3)));
         }
-        let (events, counted) = run(&config.script(), Restored::default(), &points, cut);
+        let (events, counted) = run(&config.script(), RestoredLevels::default(), &points, cut);
         prop_assert_eq!(outcomes(&events), expected);
         prop_assert_eq!(counted, errors);
     }
@@ -356,8 +356,8 @@ proptest! {
             .warnReset(lambda: count() % 2 == 0).critReset(lambda: \"v\" < 9)";
         let points: Vec<Point> =
             points.into_iter().enumerate().map(|(at, (h, v))| (h, v, at as i64 * 1000)).collect();
-        let one_by_one = run(script, Restored::default(), &points, 1);
-        let cut = run(script, Restored::default(), &points, cut);
+        let one_by_one = run(script, RestoredLevels::default(), &points, 1);
+        let cut = run(script, RestoredLevels::default(), &points, cut);
         prop_assert_eq!(outcomes(&one_by_one.0), outcomes(&cut.0));
         prop_assert_eq!(one_by_one.1, cut.1);
     }
@@ -386,7 +386,7 @@ fn the_latest_values_are_those_of_the_suppressed_event() {
             shard.start(
                 task(&format!("{script}.stateChangesOnly()")),
                 Arc::from(&b""[..]),
-                Restored::default(),
+                RestoredLevels::default(),
             );
             shard.apply(0, entry(points, &mut Vec::new()), &mut Effects::default());
             shard.latest(&[("T".into(), ["m:h=1".to_owned()].into())].into())
@@ -394,7 +394,7 @@ fn the_latest_values_are_those_of_the_suppressed_event() {
 
         let firing =
             [(2, Some(99), 1), (2, Some(99), 2), (1, Some(86), 1), (1, Some(90), 2), (1, Some(94), 3)];
-        let last = run(&script, Restored::default(), &firing, 1).0.pop().expect("events");
+        let last = run(&script, RestoredLevels::default(), &firing, 1).0.pop().expect("events");
         assert_eq!(latest(&firing, 1 << 20), [Event { identity: Default::default(), ..last }]);
         assert_eq!(latest(&firing, crate::trace::Trace::BYTES as u64), []);
         assert_eq!(latest(&[&firing[..], &[(1, Some(1), 4), (1, Some(1), 5)]].concat(), 1 << 20), []);

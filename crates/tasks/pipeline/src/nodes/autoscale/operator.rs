@@ -4,7 +4,7 @@ use super::decision::{Decision, History, Limits, decide};
 use super::{Autoscale, Resource};
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{Answer, Call, Cx, Node, Request};
+use crate::node::{Call, Cx, Node, NodeResponse, Request};
 use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
 use crate::reshard::Targets;
@@ -131,7 +131,12 @@ impl Node for Operator {
         }
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, response: &Answer) -> Vec<Flow> {
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
         let memory = states.get(0);
         let mut resources = memory.resources.iter_mut();
         let caller = resources.find(|(_, known)| known.call.is_some_and(|call| call.id == response.call));

@@ -1,6 +1,6 @@
 //! Responses of InfluxDB, as they come back to the node through the log of its shard.
 
-use crate::node::Answer;
+use crate::node::NodeResponse;
 use model::{Column, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +23,7 @@ pub enum End {
 
 /// A batch that was recorded. A node that gets one stops querying InfluxDB.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[deprecated = "RENAME Recorded RecordedBatch"]
-pub struct Recorded {
+pub struct RecordedBatch {
     /// End of the batch.
     pub time: Time,
     pub series: Series,
@@ -55,12 +54,11 @@ impl Part {
     }
 }
 
-impl Recorded {
+impl RecordedBatch {
     /// The response that delivers a batch to a node. `None` only ends the node's own queries.
-    #[deprecated = "RENAME answer response"]
-    pub fn answer(batch: Option<&Recorded>, task: &Name, node: &Name) -> Answer {
+    pub fn response(batch: Option<&RecordedBatch>, task: &Name, node: &Name) -> NodeResponse {
         let bytes = postcard::to_allocvec(&batch).expect("plain values always encode");
-        Answer { task: task.clone(), node: node.clone(), call: RECORDED, last: true, bytes }
+        NodeResponse { task: task.clone(), node: node.clone(), call: RECORDED, last: true, bytes }
     }
 }
 

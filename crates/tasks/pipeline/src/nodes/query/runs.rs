@@ -1,10 +1,10 @@
 //! The runs of a query. Each is started on schedule and gets one response, which is emitted as batches.
 
-use super::response::{End, Part, RECORDED, Recorded, Series};
+use super::response::{End, Part, RECORDED, RecordedBatch, Series};
 use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
 use crate::node::needs::PastRuns;
-use crate::node::{Answer, Call, Cx, Influx, Node, Request};
+use crate::node::{Call, Cx, Influx, Node, NodeResponse, Request};
 use crate::state::States;
 use jiff::tz::TimeZone;
 use model::{Field, Origin, OriginColumn, Rows, TagColumn, Time};
@@ -181,10 +181,10 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
         Vec::new()
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Runs>, response: &Answer) -> Vec<Flow> {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Runs>, response: &NodeResponse) -> Vec<Flow> {
         if response.call == RECORDED {
             states.set_due(Time::MAX);
-            let Ok(Some(Recorded { time, series })) = postcard::from_bytes(&response.bytes) else {
+            let Ok(Some(RecordedBatch { time, series })) = postcard::from_bytes(&response.bytes) else {
                 return Vec::new();
             };
             cx.expect_bytes(series.bytes());

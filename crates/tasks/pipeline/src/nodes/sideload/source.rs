@@ -30,7 +30,7 @@ impl Source {
                     let quoted = tick::quote(&path);
                     return Err(format!("sideload source path must be absolute {quoted}"));
                 }
-                Ok(Source::Folder(super::content::clean(&path)))
+                Ok(Source::Directory(super::content::clean(&path)))
             }
             Some("table") => Ok(Source::Table(url["table:".len()..].trim_start_matches('/').to_owned())),
             Some("http" | "https") => Ok(Source::Http { url, basic }),
@@ -85,9 +85,9 @@ mod tests {
 
         let wrong = |why: &str| Err(why.to_owned());
         for (text, expected) in [
-            ("file:///a/b/../c%20d/", Ok(Source::Folder("/a/c d".into()))),
-            ("FILE:/a", Ok(Source::Folder("/a".into()))),
-            ("file://host/a", Ok(Source::Folder("/a".into()))),
+            ("file:///a/b/../c%20d/", Ok(Source::Directory("/a/c d".into()))),
+            ("FILE:/a", Ok(Source::Directory("/a".into()))),
+            ("file://host/a", Ok(Source::Directory("/a".into()))),
             ("file://a", wrong("sideload source path must be absolute \"\"")),
             ("file:a", wrong("sideload source path must be absolute \"\"")),
             ("http://x/y", http("http://x/y", None)),

@@ -4,7 +4,7 @@ use super::convert::{self, Input};
 use super::response::{End, Failure, Part};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::memory::end_task;
-use crate::node::{Answer, Call, Cx, Node, Request, ToAgent};
+use crate::node::{Call, Cx, Node, NodeResponse, Request, ToAgent};
 use crate::state::States;
 use model::{Time, Value};
 use serde::{Deserialize, Serialize};
@@ -107,7 +107,12 @@ impl Node for Runner {
         Vec::new()
     }
 
-    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Session>, response: &Answer) -> Vec<Flow> {
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Session>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
         let session = states.get(0);
         if session.agent != Some(response.call) {
             return Vec::new();

@@ -4,7 +4,7 @@
 use crate::checkpoint::SavedTask;
 use crate::fixture::{Store, task};
 use crate::idle::Lifetimes;
-use crate::task::Restored;
+use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Time, Value};
 use proptest::prelude::*;
@@ -34,7 +34,7 @@ struct Fixture {
 impl Fixture {
     fn new(script: &'static str, lifetimes: Lifetimes) -> Fixture {
         let mut shard = empty(lifetimes);
-        shard.start(task(script), Arc::from(script.as_bytes()), Restored::default());
+        shard.start(task(script), Arc::from(script.as_bytes()), RestoredLevels::default());
         Fixture { shard, script, lifetimes, series: HashMap::new(), saved: BTreeMap::new(), index: 0 }
     }
 
@@ -89,7 +89,7 @@ impl Fixture {
     /// Both counts of each host that the endpoint shows.
     fn shown(&self) -> BTreeMap<u32, (i64, i64)> {
         let rows = self.shard.show("t", 5).expect("an endpoint");
-        let row = |shown: crate::endpoint::Shown| {
+        let row = |shown: crate::endpoint::EndpointRow| {
             let row = shown.row?;
             let value = |name: &str| {
                 let at = row.columns.iter().position(|column| **column == *name)?;

@@ -4,7 +4,7 @@ use crate::budget::Budget;
 use crate::checkpoint::SavedTask;
 use crate::fixture::{Store, task};
 use crate::summary::{Readings, Record, Summary};
-use crate::task::Restored;
+use crate::task::RestoredLevels;
 use crate::{Effects, Shard};
 use model::{Column, Entry, Level, Origin, Series, SourceRun, TagSet, Time};
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ fn empty(bytes: u64) -> Shard {
 /// A shard to which each host has written once a minute.
 fn written(bytes: u64, minutes: i64, value: impl Fn(i64) -> f64) -> Shard {
     let mut shard = empty(bytes);
-    shard.start(task(SCRIPT), Arc::from(SCRIPT.as_bytes()), Restored::default());
+    shard.start(task(SCRIPT), Arc::from(SCRIPT.as_bytes()), RestoredLevels::default());
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
     for minute in 0..minutes {
         let clock = START + minute * MINUTE;

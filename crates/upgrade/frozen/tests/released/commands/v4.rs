@@ -7,9 +7,11 @@ use super::{Draw, TASKS};
 use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::silence::Zone;
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec, SilenceSpec};
-use alerting::MemberKey;
-use alerting::log::{Failure, GroupKey, Has, Listed, Listing, LogEntry, Sent, fingerprint};
-use alerting::record::Selected;
+use alerting::AlertKey;
+use alerting::log::{
+    Failure, GroupKey, KnownLevel, LastDelivery, ListedAlert, Listing, LogEntry, fingerprint,
+};
+use alerting::record::SelectedAlert;
 use alerting::rejoin::Report;
 use alerting::results::{Content, Outcome, PlanResult};
 use alerting::{Alert, Order, Orphan};
@@ -67,12 +69,12 @@ impl Draw {
         catalog.applied().saturating_sub(self.pick(&[0, 0, 5, 40]))
     }
 
-    fn firing<'c>(&mut self, catalog: &'c Catalog) -> Option<(MemberKey, &'c Alert)> {
+    fn firing<'c>(&mut self, catalog: &'c Catalog) -> Option<(AlertKey, &'c Alert)> {
         let topics = catalog.alerting().topics.iter();
         let alerts =
             topics.flat_map(|(name, topic)| topic.firing().map(move |(id, alert)| (name, id, alert)));
         let (topic, id, alert) = self.one_of(alerts)?;
-        Some((MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }, alert))
+        Some((AlertKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }, alert))
     }
 
     fn command_of_version_4(&mut self, catalog: &Catalog) -> Option<Command> {
@@ -270,9 +272,9 @@ impl Draw {
             follow_ups: self.pick(&[0, 0, 1]),
             acknowledgement: self.pick(&[Acknowledgement::NotSent, Acknowledgement::Sent]),
         };
-        for key in &group.members {
+        for key in &group.alerts {
             let record = state.topics.alert(&key.topic, &key.id, &key.task)?;
-            let alert = routing::Alert {
+            let alert = routing::RoutedAlert {
                 labels: record.routed_labels(state.severities()),
                 annotations: TagSet::empty(),
                 level: record.level(),
@@ -282,7 +284,7 @@ impl Draw {
             let fingerprint = fingerprint(&key.id, &alert.labels);
             listing.include(vec![(
                 fingerprint,
-                Listed { key: key.clone(), alert, recoverable: true, is_confirmed: true },
+                ListedAlert { key: key.clone(), alert, recoverable: true, is_confirmed: true },
             )]);
         }
 
@@ -318,9 +320,9 @@ impl Draw {
         })
     }
 
-    fn selected(&mut self, catalog: &Catalog) -> Option<Selected> {
-        let (MemberKey { topic, id, task }, alert) = self.firing(catalog)?;
-        Some(Selected { topic, id, task: (self.below(4) > 0).then_some(task), level: alert.level() })
+    fn selected(&mut self, catalog: &Catalog) -> Option<SelectedAlert> {
+        let (AlertKey { topic, id, task }, alert) = self.firing(catalog)?;
+        Some(SelectedAlert { topic, id, task: (self.below(4) > 0).then_some(task), level: alert.level() })
     }
 
     fn orphan(&mut self, catalog: &Catalog) -> Option<Orphan> {
@@ -356,7 +358,7 @@ impl Draw {
             return Some(Report::Group(key, self.entry_after(content)));
         }
 
-        let (MemberKey { topic, id, .. }, known) = self.firing(catalog)?;
+        let (AlertKey { topic, id, .. }, known) = self.firing(catalog)?;
         let content = self.content(catalog);
         let mut alert = Box::new(known.clone());
         alert.revision = content.revision + 1;
@@ -372,11 +374,18 @@ impl Draw {
     }
 
     fn entry_after(&mut self, Content { revision, level, time, history, listing }: Content) -> LogEntry {
-        let sent =
-            Sent { level, time, at: self.near(), index: revision + 1, member: 0, isolated: false, history };
+        let sent = LastDelivery {
+            level,
+            time,
+            at: self.near(),
+            index: revision + 1,
+            member: 0,
+            isolated: false,
+            history,
+        };
         LogEntry {
             sent: Some(sent),
-            has: Has::Current,
+            has: KnownLevel::Current,
             listing,
             doubts: self.pick(&[0, 0, 1]),
             ..LogEntry::default()

@@ -5,12 +5,12 @@
 use super::MessageInfo;
 use crate::node::Server;
 use model::Value;
-use template::Encoded;
+use template::JsonOutcome;
 use template::json::in_html::{QUOTE, put_float, put_string};
 use template::number::{format_int, format_time_rfc3339nano};
 
 /// Appends the output of `{{ json . }}` for an event, without the newline.
-pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> Encoded {
+pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> JsonOutcome {
     let subject = &info.id_info.subject;
     let values = &info.values;
     out.push_str("{&#34;Name&#34;:");
@@ -35,7 +35,7 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
     for (at, (name, value)) in values.fields.iter().enumerate() {
         put_key(out, at, name);
         if let Err(impossible) = put_value(out, value) {
-            return Encoded::Impossible(impossible);
+            return JsonOutcome::Impossible(impossible);
         }
     }
 
@@ -48,7 +48,7 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
     out.push_str(",&#34;Message&#34;:");
     put_string(out, message);
     out.push('}');
-    Encoded::Written
+    JsonOutcome::Written
 }
 
 /// Returns the part of the output that describes the server.

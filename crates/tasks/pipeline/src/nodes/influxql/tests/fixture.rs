@@ -1,7 +1,7 @@
 //! Feeds random points to tasks, and records their output.
 
 use crate::node::LogLevel;
-use crate::task::Restored;
+use crate::task::RestoredLevels;
 use crate::{Effects, Shard, Task};
 use jiff::tz::TimeZone;
 use model::{Column, Data, Entry, Kind, Origin, Series, SourceRun, TagSet, Value};
@@ -68,7 +68,7 @@ fn entry(points: &[Point], mut time: i64, with_series: bool, layout: Layout) -> 
 /// Feeds the points to a task. An entry begins with each point whose last element is true.
 pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Observation {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
-    shard.start(task.clone(), Arc::from(&[][..]), Restored::default());
+    shard.start(task.clone(), Arc::from(&[][..]), RestoredLevels::default());
     let mut effects = Effects::default();
     let mut from = 0;
     let mut time = 0;

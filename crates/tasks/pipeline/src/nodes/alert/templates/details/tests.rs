@@ -5,7 +5,7 @@ use crate::nodes::alert::templates::{DetailsInfo, EventValues, Subject, Template
 use model::{Level, Name, TagSet, Value};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use template::{Encoded, Object, Slot, Template};
+use template::{JsonOutcome, Object, Slot, Template};
 
 /// The data without the fast path, so that it is looked up by its shape.
 struct SlowPath<'a>(&'a DetailsInfo<'a>);
@@ -101,7 +101,7 @@ proptest! {
         // The fast path was taken, unless JSON cannot represent the data.
         let mut short = String::new();
         let impossible = fields.iter().any(|(_, value)| matches!(value, Value::Float(v) if !v.is_finite()));
-        prop_assert_eq!(info.json_in_html(&mut short) == Encoded::Written, !impossible);
+        prop_assert_eq!(info.json_in_html(&mut short) == JsonOutcome::Written, !impossible);
         prop_assert!(impossible || fast.trim_end_matches('\n').ends_with(&short));
     }
 }
