@@ -206,7 +206,7 @@ impl Client {
             self.http.get(address::below(base, &format!("{BASE}/ping"))).timeout(PING_TIMEOUT).send().ok()?;
         // A user with narrow permissions is refused on an unknown path.
         let is_unknown = ping.status() == StatusCode::NOT_FOUND
-            || ping.status() == StatusCode::FORBIDDEN && ping.headers().contains_key("x-kapacitor-version");
+            || (ping.status() == StatusCode::FORBIDDEN && ping.headers().contains_key("x-kapacitor-version"));
         if is_unknown && base.path() != "/" {
             return self.probe(&base.join("/").ok()?);
         }

@@ -8,11 +8,11 @@
 // package farad.peer;
 //
 // service Peer {
-//   // Asks and waits for the answer.
+//   // One request and one response.
 //   rpc Call(Request) returns (Reply);
 //   // Frames in both directions; headers come back when the receiver has accepted the stream.
 //   rpc Stream(stream Frame) returns (stream Frame);
-//   // Many frames and one answer.
+//   // Many frames and one response.
 //   rpc Upload(stream Frame) returns (Reply);
 // }
 //
@@ -137,7 +137,7 @@ pub mod peer_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Asks and waits for the answer.
+        /// One request and one response.
         pub async fn call(
             &mut self,
             request: impl tonic::IntoRequest<super::Request>,
@@ -178,7 +178,7 @@ pub mod peer_client {
             req.extensions_mut().insert(GrpcMethod::new("farad.peer.Peer", "Stream"));
             self.inner.streaming(req, path, codec).await
         }
-        /// Many frames and one answer.
+        /// Many frames and one response.
         pub async fn upload(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::Frame>,
@@ -212,7 +212,7 @@ pub mod peer_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PeerServer.
     #[async_trait]
     pub trait Peer: std::marker::Send + std::marker::Sync + 'static {
-        /// Asks and waits for the answer.
+        /// One request and one response.
         async fn call(
             &self,
             request: tonic::Request<super::Request>,
@@ -228,7 +228,7 @@ pub mod peer_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::Frame>>,
         ) -> std::result::Result<tonic::Response<Self::StreamStream>, tonic::Status>;
-        /// Many frames and one answer.
+        /// Many frames and one response.
         async fn upload(
             &self,
             request: tonic::Request<tonic::Streaming<super::Frame>>,

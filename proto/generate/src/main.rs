@@ -6,7 +6,7 @@ use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let proto = Path::new(env!("CARGO_MANIFEST_DIR")).parent().ok_or("the generator lies in proto/")?;
-    let out = temporary_folder()?;
+    let out = temporary_directory()?;
     for name in ["peer", "udf"] {
         let schema = proto.join(format!("proto/{name}.proto"));
         let set = protox::compile([&schema], [proto.join("proto")])?;
@@ -15,7 +15,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         tonic_prost_build::configure().bytes(".").btree_map(".").out_dir(&out).compile_fds(set)?;
         let code = fs::read_to_string(out.join(format!("farad.{name}.rs")))?;
 
-        // The schema is included, so that a test can tell whether the code is up to date.
+        // The schema is included, so that a test can check whether the code is up to date.
         let comment = |line| format!("// {line}").trim_end().to_owned() + "\n";
         let schema: String = fs::read_to_string(schema)?.lines().map(comment).collect();
         let head = "//! Written by `make proto`; do not edit. The schema was:";
@@ -26,8 +26,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn temporary_folder() -> std::io::Result<std::path::PathBuf> {
-    let folder = std::env::temp_dir().join(format!("farad-proto-{}", std::process::id()));
-    fs::create_dir_all(&folder)?;
-    Ok(folder)
+fn temporary_directory() -> std::io::Result<std::path::PathBuf> {
+    let directory = std::env::temp_dir().join(format!("farad-proto-{}", std::process::id()));
+    fs::create_dir_all(&directory)?;
+    Ok(directory)
 }

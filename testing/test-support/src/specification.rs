@@ -113,8 +113,8 @@ impl Model {
         self.alerts[&id].is_acknowledged
             || self.silences.get(&host).is_some_and(|until| *until > self.now)
             || self.stopped.contains(&rule)
-            || rule == 0 && self.inhibited.contains(&host)
-            || rule == 1 && self.level((2, host)) > 0
+            || (rule == 0 && self.inhibited.contains(&host))
+            || (rule == 1 && self.level((2, host)) > 0)
     }
 
     /// The receiver discards a notification whose key it has seen.
@@ -133,13 +133,13 @@ impl Model {
         let has_events =
             endpoint.is_summary && alerts.values().any(|alert| alert.since + endpoint.delay >= incident.at);
         let has_news =
-            got.firing != incident.last || endpoint.is_routed && !got.resolved.is_empty() || has_events;
+            got.firing != incident.last || (endpoint.is_routed && !got.resolved.is_empty()) || has_events;
         // A handler gets every event, even if it has refused the one before, or was added after it.
         let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
         let follows_hold = !endpoint.is_routed && self.recoveries_after_holds.contains(&got.time);
         let was_in_flight = std::mem::replace(&mut incident.is_unreported, got.is_unreported);
         let has_reason = has_news || is_reminder_due || has_gap || follows_hold;
-        let is_justified = endpoint.is_in_doubt || was_in_flight || is_new && has_reason;
+        let is_justified = endpoint.is_in_doubt || was_in_flight || (is_new && has_reason);
         if !is_justified {
             violate(Property::Duplicate);
         }
@@ -213,7 +213,7 @@ impl Model {
 
                 let broken = match alert.level {
                     0 => open.next().map(|_| Property::Orphan),
-                    level => (!open.any(|(has, _)| *has == level || endpoint.is_summary && *has > level))
+                    level => (!open.any(|(has, _)| *has == level || (endpoint.is_summary && *has > level)))
                         .then_some(Property::MissedPage),
                 };
 

@@ -110,7 +110,7 @@ impl Episode {
         let is_tolerated = self.lag <= self.allowance.tolerance;
         let [old, new] = self.current;
         if let Some(side) = self.missing_on() {
-            let is_decided = !is_tolerated || self.is_resolved() && self.has_differed_when_warm;
+            let is_decided = !is_tolerated || (self.is_resolved() && self.has_differed_when_warm);
             let other = if side == Side::Old { Side::New } else { Side::Old };
             return if is_decided { Outcome::OnlyOn(other) } else { Outcome::Undecided };
         }
@@ -125,7 +125,7 @@ impl Episode {
         }
 
         // Until its task is warm, an imported alert only keeps its level.
-        let is_evaluated = self.task.is_some() && self.is_warm || self.is_resolved();
+        let is_evaluated = (self.task.is_some() && self.is_warm) || self.is_resolved();
         if old == new && is_evaluated { Outcome::Same } else { Outcome::Undecided }
     }
 }

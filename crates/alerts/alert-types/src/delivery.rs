@@ -157,7 +157,7 @@ pub fn event_bytes(event: &Event) -> u64 {
 pub fn is_silent(event: &Event) -> bool {
     // Aggregates are not recoverable either, but their recoveries are sent.
     event.purpose == Purpose::Recover
-        || event.state.level == Level::Ok && !event.recoverable && event.via.is_empty()
+        || (event.state.level == Level::Ok && !event.recoverable && event.via.is_empty())
 }
 
 /// An event that fits into a command. A routed group of many alerts may not.

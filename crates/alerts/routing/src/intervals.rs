@@ -99,7 +99,9 @@ fn range(
 ) -> Result<RangeInclusive<i32>, String> {
     let (first, last) = text.split_once(':').unwrap_or((text, text));
     match (parse(first.trim()), parse(last.trim())) {
-        (Some(first), Some(last)) if first <= last && (first >= 0 || last < 0) || first > 0 && last < 0 => {
+        (Some(first), Some(last))
+            if (first <= last && (first >= 0 || last < 0)) || (first > 0 && last < 0) =>
+        {
             Ok(first..=last)
         }
         _ => Err(format!("{text:?} is not a value or an ascending range such as {example}")),

@@ -19,7 +19,7 @@ impl Matcher {
         let (name, test) = text.split_at(text.find(['=', '!']).unwrap_or(text.len()));
         let name = name.trim();
         let unquoted = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
-        if name.is_empty() || unquoted.is_none() && name.contains([' ', '"', '\'', '{', '}']) {
+        if name.is_empty() || (unquoted.is_none() && name.contains([' ', '"', '\'', '{', '}'])) {
             return Err(format!("{text:?} is not a matcher such as team=\"db\" or service=~\"mysql|redis\""));
         }
         Matcher::new(unquoted.unwrap_or(name), test)

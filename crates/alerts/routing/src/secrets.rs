@@ -108,7 +108,7 @@ pub fn placeholders(document: &Value) -> Vec<Problem> {
     let mut found = Vec::new();
     each_secret(&mut document.clone(), |path, value| {
         let text = value.as_str().unwrap_or_default();
-        if text == ALERTMANAGER_HIDDEN || text.starts_with("${") && text.ends_with('}') {
+        if text == ALERTMANAGER_HIDDEN || (text.starts_with("${") && text.ends_with('}')) {
             let message = "this looks like a placeholder, and is sent as it is written".to_owned();
             found.push(Problem { path: path.to_vec(), message });
         }

@@ -26,7 +26,7 @@ impl Timing {
     /// `current` are the time intervals that contain the present moment.
     pub fn is_muted(&self, current: &[Name]) -> bool {
         let any = |names: &[Name]| names.iter().any(|name| current.contains(name));
-        any(&self.muted_in) || !self.active_in.is_empty() && !any(&self.active_in)
+        any(&self.muted_in) || (!self.active_in.is_empty() && !any(&self.active_in))
     }
 }
 

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut shards = Vec::new();
-    for problem @ Problem { severity, what, advice, subject } in problems {
+    for problem @ Problem { severity, what, advice, subject, .. } in problems {
         let level = if *severity == Severity::Critical { Level::Critical } else { Level::Warning };
         match subject {
             Some(Subject::MemberDown(name)) => {

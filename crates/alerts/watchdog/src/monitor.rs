@@ -72,7 +72,7 @@ impl View {
             let tags = topic.tags(&state.id)?;
             FindingKind::of(&state.id, tags)?;
             let is_checked_here = match tags.get(REPORTER_TAG) {
-                Some(reporter) => reporter == me || is_owner && !is_alive(reporter),
+                Some(reporter) => reporter == me || (is_owner && !is_alive(reporter)),
                 None => is_owner,
             };
             Some((

@@ -51,7 +51,7 @@ impl LogThrottle {
     pub fn is_over(&self, now: Instant) -> bool {
         self.interval.is_none_or(|(start, length)| {
             let elapsed = now.saturating_duration_since(start);
-            elapsed >= length * 2 || elapsed >= length && self.suppressed == 0
+            elapsed >= length * 2 || (elapsed >= length && self.suppressed == 0)
         })
     }
 }

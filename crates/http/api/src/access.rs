@@ -18,7 +18,7 @@ pub fn is_health_check<B>(request: &Request<B>) -> bool {
     let path = request.uri().path();
     let agent = request.headers().get(USER_AGENT);
     agent.is_some_and(|agent| {
-        path.ends_with("/ping") && agent == HEALTH_CHECK || path == "/ready" && agent == READINESS_PROBE
+        (path.ends_with("/ping") && agent == HEALTH_CHECK) || (path == "/ready" && agent == READINESS_PROBE)
     })
 }
 

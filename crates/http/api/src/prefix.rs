@@ -27,7 +27,7 @@ impl Prefix {
     /// is already a route stays unchanged.
     pub(crate) fn removed(&self, uri: &Uri, is_route: impl Fn(&str) -> bool) -> Option<Uri> {
         let rest = uri.path().strip_prefix(&self.0).filter(|_| !self.0.is_empty())?;
-        if !rest.is_empty() && !rest.starts_with('/') || is_route(uri.path()) {
+        if (!rest.is_empty() && !rest.starts_with('/')) || is_route(uri.path()) {
             return None;
         }
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();

@@ -277,7 +277,7 @@ fn filter(method: &Method) -> MethodFilter {
 
 /// Whether a route has this path, with any method.
 pub fn is_route(path: &str) -> bool {
-    let has = |pattern: &str| path == pattern || pattern.ends_with('/') && path.starts_with(pattern);
+    let has = |pattern: &str| path == pattern || (pattern.ends_with('/') && path.starts_with(pattern));
     path.starts_with(PREVIEW) || pages::is_page(path) || ROUTES.iter().any(|route| has(route.pattern))
 }
 

@@ -97,7 +97,8 @@ impl Authenticator {
     /// Does nothing if an administrator exists.
     async fn create_first_admin(&self) {
         let settings = &self.settings;
-        if settings.enterprise.is_some() || settings.admin_password.is_empty() && settings.groups.has_admin()
+        if settings.enterprise.is_some()
+            || (settings.admin_password.is_empty() && settings.groups.has_admin())
         {
             return;
         }

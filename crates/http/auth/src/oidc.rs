@@ -296,7 +296,7 @@ fn is_protected(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let is_loopback =
         host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    url.scheme() == "https" || url.scheme() == "http" && is_loopback
+    url.scheme() == "https" || (url.scheme() == "http" && is_loopback)
 }
 
 /// Anyone can register a Google account with an address of any domain, so Google names the organization in `hd`.

@@ -171,7 +171,7 @@ pub(crate) fn fields(variables: &[Variable], form: &Query, is_read_only: bool) -
         div.settings { @for variable in &settings { (variable.input(form, is_read_only)) } }
         @if !others.is_empty() {
             details.texts open[settings.is_empty() || others.iter().any(|variable| variable.typed(form).is_some())] {
-                summary { "Texts, filters and grouping" }
+                summary { "Messages, filters and grouping" }
                 @for variable in &others { (variable.input(form, is_read_only)) }
             }
         }

@@ -13,8 +13,7 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let server = own.clone().for_reading();
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
 
-    // A resolved problem needs no action.
-    let open = status.problems.iter().filter(|problem| !problem.advice.starts_with("nothing"));
+    let open = status.problems.iter().filter(|problem| !problem.is_informational);
 
     // Neither a trial nor another problem may hide the other.
     let trial = own.engine.trial_problem().filter(|_| own.engine.deliverer.gate().is_closed());

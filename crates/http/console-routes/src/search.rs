@@ -54,7 +54,7 @@ pub fn split(text: &str) -> Vec<&str> {
     let separates = |char: char| {
         is_quoted ^= char == '"' && !is_escaped;
         is_escaped = char == '\\' && !is_escaped;
-        in_braces = !is_quoted && (char == '{' || in_braces && char != '}');
+        in_braces = !is_quoted && (char == '{' || (in_braces && char != '}'));
         !is_quoted && !in_braces && (char.is_whitespace() || char == ',')
     };
     text.split(separates).filter(|term| !term.is_empty()).collect()
@@ -62,7 +62,7 @@ pub fn split(text: &str) -> Vec<&str> {
 
 impl Term {
     fn parse(text: &str) -> Result<Term, String> {
-        if text.starts_with('"') || !text.contains('=') && !text.contains("!~") {
+        if text.starts_with('"') || (!text.contains('=') && !text.contains("!~")) {
             let pattern =
                 RegexBuilder::new(&regex::escape(text.trim_matches('"'))).case_insensitive(true).build();
             return pattern.map(Term::Text).map_err(|_| "The search text is too long.".to_owned());

@@ -97,7 +97,7 @@ fn number(line: &[u8], start: usize) -> Result<usize, Reason> {
     }
 
     let marks = usize::from(integer) + usize::from(decimal) + usize::from(negative);
-    if integer && (decimal || scientific) || text.len() <= marks {
+    if (integer && (decimal || scientific)) || text.len() <= marks {
         return Err(Reason::InvalidNumber);
     }
 

@@ -189,5 +189,5 @@ pub(crate) fn dropped_subscriptions(influxdb: &str) -> Problem {
 }
 
 fn warning(what: String, advice: &str) -> Problem {
-    Problem { severity: Severity::Warning, what, advice: advice.to_owned(), subject: None }
+    Problem::new(Severity::Warning, what, advice)
 }

@@ -81,7 +81,7 @@ fn binary(
 
     if (op == Mul && (is_truncated(0) || is_truncated(1) || must_be_truncated(0) || must_be_truncated(1)))
         || (!is_math
-            && (is_truncated(0) && has_fraction(sides[1]) || is_truncated(1) && has_fraction(sides[0])))
+            && ((is_truncated(0) && has_fraction(sides[1])) || (is_truncated(1) && has_fraction(sides[0]))))
     {
         flaws.push((span, Flaw::Truncation));
     }

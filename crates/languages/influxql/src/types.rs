@@ -95,7 +95,8 @@ fn is_integer(expr: &Expr, expanded: &str, is_field_integer: &dyn Fn(&str) -> bo
         Expr::Wildcard { .. } | Expr::Regex(_) => is_field_integer(expanded),
         Expr::Call { name, args } => {
             let is_among = |names: &[&str]| names.iter().any(|known| name.eq_ignore_ascii_case(known));
-            is_among(&COUNTING) || is_among(&TYPE_PRESERVING) && args.first().is_some_and(is_integer_operand)
+            is_among(&COUNTING)
+                || (is_among(&TYPE_PRESERVING) && args.first().is_some_and(is_integer_operand))
         }
         Expr::Negative(operand) => is_integer_operand(operand),
         Expr::Operation { first, rest, .. } => {

@@ -109,7 +109,7 @@ fn roles(
 
     // Hosts may be called `f` or `t`.
     let is_string =
-        |cell: &str| value_from(cell).is_none() || cell.chars().all(char::is_alphabetic) && cell.len() == 1;
+        |cell: &str| value_from(cell).is_none() || (cell.chars().all(char::is_alphabetic) && cell.len() == 1);
     let (strings, mixed): (Vec<usize>, Vec<usize>) =
         others.into_iter().partition(|column| table.cells(*column).all(|(_, cell)| is_string(cell)));
 

@@ -145,7 +145,7 @@ impl Moment<'_> {
         let fields = format!("oomkilled={},restart_count=5i,started_at={started}i", self.has(7));
         self.write("docker_container_status", &tags, &fields);
 
-        let health = if self.has(8) || age < 2 && !is_looping { "unhealthy" } else { "healthy" };
+        let health = if self.has(8) || (age < 2 && !is_looping) { "unhealthy" } else { "healthy" };
         self.write("docker_container_health", &tags, &format!("health_status=\"{health}\""));
 
         // Jobs that use all of their memory, and end after seven minutes. Their names recur after an hour.

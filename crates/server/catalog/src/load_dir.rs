@@ -134,7 +134,7 @@ impl LoadDir {
         self.files.retain(|_, file| {
             let is_excess = is_deleted(file) && excess > 0;
             excess -= usize::from(is_excess);
-            is_there(file) || is_deleted(file) && !is_excess
+            is_there(file) || (is_deleted(file) && !is_excess)
         });
     }
 

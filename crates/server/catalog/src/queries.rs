@@ -124,7 +124,7 @@ impl Catalog {
     pub fn is_session_ended(&self, user: &str, begun: Time) -> bool {
         self.accounts.ended_sessions.get(user).is_some_and(|ended| {
             let is_before_all = || ended.first().is_some_and(|first| begun < *first);
-            ended.contains(&begun) || ended.len() == ENDED_MAX && is_before_all()
+            ended.contains(&begun) || (ended.len() == ENDED_MAX && is_before_all())
         })
     }
 

@@ -46,7 +46,7 @@ impl StoredTables {
         }
 
         table.sort_keys();
-        if json(&table).len() > TABLE_BYTES_MAX || before.is_none() && self.all.len() >= TABLES_MAX {
+        if json(&table).len() > TABLE_BYTES_MAX || (before.is_none() && self.all.len() >= TABLES_MAX) {
             return Err(Rejection::TableLimit);
         }
 

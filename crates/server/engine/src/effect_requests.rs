@@ -13,8 +13,8 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
         // Concurrently, so that a shard without quorum does not hold up the others.
         tokio::spawn(async move {
             match request {
-                ServerRequest::LogResponse { shard, answer, reply } => {
-                    drop(reply.send(engine.host.log_response(shard, answer).await));
+                ServerRequest::LogResponse { shard, response, reply } => {
+                    drop(reply.send(engine.host.log_response(shard, response).await));
                 }
                 ServerRequest::Write { write, identity, reply } => {
                     drop(reply.send(write_back(&engine, &write, identity).await));

@@ -56,14 +56,14 @@ impl Engine {
     /// Returns true if no heartbeat may be sent, and records it then. It would hide an outage of the server that notifies.
     pub fn withholds_heartbeat(&self) -> bool {
         let describe = || (self.options().server.hostname.clone(), "a heartbeat".to_owned());
-        self.awaits_trial() && !self.catalog().may_notify()
+        (self.awaits_trial() && !self.catalog().may_notify())
             || self.deliverer.gate().withholds(handler::trial::SideEffectKind::Heartbeat, describe)
     }
 
     /// Must precede every definition, which would make the cluster live.
     pub(crate) async fn begin_trial(&self) -> Result<(), Failure> {
         // A live cluster must not wait for its upgrade.
-        if !self.awaits_trial() || self.catalog().is_outdated() && self.catalog().may_notify() {
+        if !self.awaits_trial() || (self.catalog().is_outdated() && self.catalog().may_notify()) {
             return Ok(());
         }
 
@@ -160,6 +160,6 @@ impl Engine {
         } else {
             return None;
         };
-        Some(Problem { severity: Severity::Warning, what, advice: advice.to_owned(), subject: None })
+        Some(Problem::new(Severity::Warning, what, advice))
     }
 }

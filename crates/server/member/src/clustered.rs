@@ -281,7 +281,7 @@ impl Member {
     /// Whether `locality-tag = "auto"` selects a tag. A cluster from before version 4 with fewer than 16 shards, or a configured
     /// number, may have been sized for an even spread.
     pub fn has_default_locality(&self) -> bool {
-        self.catalog().prefers_locality() || self.adopts_shard_count && self.host.options.shards >= 16
+        self.catalog().prefers_locality() || (self.adopts_shard_count && self.host.options.shards >= 16)
     }
 
     /// Reloads the peer port's certificates.

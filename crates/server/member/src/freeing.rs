@@ -88,7 +88,7 @@ impl Evidence {
         let is_orphaned = 2 * orphaned >= series && futile_for.is_none();
         let frees_capacity = (is_reclaimable(usage) || 16 * orphaned > series)
             && futile_for.is_none_or(|age| age >= FUTILE_PAUSE);
-        series >= SERIES_MIN && (has_doubled || is_orphaned) || is_at_limit && frees_capacity
+        (series >= SERIES_MIN && (has_doubled || is_orphaned)) || (is_at_limit && frees_capacity)
     }
 }
 

@@ -215,7 +215,7 @@ impl Selection {
                 .iter()
                 .all(|(tag, matcher)| tags.get(tag).is_none_or(|value| matcher.matches_value(value)))
         };
-        self.matchers.is_empty() || group < groups.end() && matches(tags(group))
+        self.matchers.is_empty() || (group < groups.end() && matches(tags(group)))
     }
 
     fn read(&self, shard: &Shard) -> TaskSummary {

@@ -119,7 +119,7 @@ async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let has_new_task =
         || changes.tasks.values().flatten().any(|(_, task)| resets_of(host, task, &resets).is_some());
 
-    if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_task() {
+    if (resets.is_empty() && logged.is_empty()) || (Arc::ptr_eq(&resets, &logged) && !has_new_task()) {
         return true;
     }
 

@@ -86,9 +86,16 @@ pub struct Problem {
     /// Not serialized, because the encoding of this type between members is released.
     #[serde(skip)]
     pub subject: Option<Subject>,
+    /// It has ended or ends by itself, so nobody needs to act. Not serialized either.
+    #[serde(skip)]
+    pub is_informational: bool,
 }
 
 impl Problem {
+    pub fn new(severity: Severity, what: impl Into<String>, advice: impl Into<String>) -> Problem {
+        Problem { severity, what: what.into(), advice: advice.into(), subject: None, is_informational: false }
+    }
+
     pub(crate) fn about(self, subject: Subject) -> Problem {
         Problem { subject: Some(subject), ..self }
     }

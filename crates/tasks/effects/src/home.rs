@@ -10,7 +10,7 @@ type Reply = oneshot::Sender<Result<(), Failure>>;
 
 pub enum ServerRequest {
     /// Logs the response to a call in a shard that this member leads.
-    LogResponse { shard: u32, answer: NodeResponse, reply: Reply },
+    LogResponse { shard: u32, response: NodeResponse, reply: Reply },
     /// Writes loopback points, once for each identity.
     Write { write: Arc<Write>, identity: (u64, u64), reply: Reply },
 }
@@ -36,8 +36,8 @@ impl Home {
         *self.stopping.borrow()
     }
 
-    pub(crate) async fn log_response(&self, shard: u32, answer: NodeResponse) -> Result<(), Failure> {
-        self.request(|reply| ServerRequest::LogResponse { shard, answer, reply }).await
+    pub(crate) async fn log_response(&self, shard: u32, response: NodeResponse) -> Result<(), Failure> {
+        self.request(|reply| ServerRequest::LogResponse { shard, response, reply }).await
     }
 
     pub(crate) async fn write_back(&self, write: &Arc<Write>, identity: (u64, u64)) -> Result<(), Failure> {

@@ -14,7 +14,7 @@ pub(crate) fn key(tags: &TagSet) -> u64 {
 
 /// True for a point that is not newer than the newest one of its series, unless that timestamp is in the future, and so wrong.
 pub(crate) fn is_late(time: Time, newest: Time, now: Time) -> bool {
-    time == newest || time < newest && newest <= now
+    time == newest || (time < newest && newest <= now)
 }
 
 /// By [`key`], each with the server's clock at its last point.

@@ -152,7 +152,7 @@ impl<'a> Reach<'a> {
             self.templates.id(subject, &mut String::new()).ok().is_none_or(|id| id == alert.id)
         };
         let group = Group { tags: self.by.project(alert.tags), name: self.by.by_name.then(|| name.into()) };
-        yields(&group.id()) || !self.is_plain && yields(alert.group)
+        yields(&group.id()) || (!self.is_plain && yields(alert.group))
     }
 
     /// Whether every path to the node drops the points with these tags.
@@ -169,8 +169,9 @@ impl<'a> Reach<'a> {
             let node = &nodes[*at];
             // Without any input, `stats` emits a point without tags.
             let keeps_tags = is_plain(node)
-                || KEEPING_TAGS.contains(&node.kind.name) && tags.iter().any(|(_, value)| !value.is_empty());
-            is_dropped[*at] = keeps_tags && node.parents.iter().all(|parent| is_dropped[*parent])
+                || (KEEPING_TAGS.contains(&node.kind.name)
+                    && tags.iter().any(|(_, value)| !value.is_empty()));
+            is_dropped[*at] = (keeps_tags && node.parents.iter().all(|parent| is_dropped[*parent]))
                 || filter.as_deref().is_some_and(rejects);
         }
 
@@ -181,7 +182,7 @@ impl<'a> Reach<'a> {
 fn is_plain(node: &GraphNode) -> bool {
     let name = node.kind.name;
     PLAIN.contains(&name)
-        || !matches!(name, "top" | "bottom") && influxql::all().any(|kind| kind.name == name)
+        || (!matches!(name, "top" | "bottom") && influxql::all().any(|kind| kind.name == name))
 }
 
 fn filter(node: &GraphNode) -> Option<Arc<Lambda>> {

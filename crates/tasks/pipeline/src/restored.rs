@@ -30,7 +30,7 @@ pub(crate) struct Resets<'a> {
 impl Resets<'_> {
     /// False if no alert whose last event has this time is reset, which saves rendering its id.
     pub fn any_after(self, last: Time) -> bool {
-        self.has_untimed || last != Time::MIN && has_time(self.table, last)
+        self.has_untimed || (last != Time::MIN && has_time(self.table, last))
     }
 
     pub fn get(self, last: Time, id: &str) -> Option<(Level, Time)> {

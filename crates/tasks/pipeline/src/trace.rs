@@ -93,7 +93,7 @@ impl Trace {
             self.alert = if was_firing { self.alert.take() } else { id() };
         }
 
-        if is_late || !is_change && time < self.next_sample() {
+        if is_late || (!is_change && time < self.next_sample()) {
             return is_change;
         }
         if self.samples.len() >= SAMPLES_MAX {

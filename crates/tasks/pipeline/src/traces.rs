@@ -75,7 +75,7 @@ impl Traces {
 
         slot.due = due(trace);
         let after = trace.alert().cloned();
-        if is_sample && (was_firing || trace.is_firing()) || before != after {
+        if (is_sample && (was_firing || trace.is_firing())) || before != after {
             self.changed.insert(group);
         }
 

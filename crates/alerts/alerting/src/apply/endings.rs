@@ -196,9 +196,9 @@ impl Alerting {
                     return is_new_script && other.is_firing() && topic.is_open();
                 }
                 is_new_script
-                    || other.is_firing()
+                    || (other.is_firing()
                         && other.revision > alert.revision
-                        && other.source.topic != alert.source.topic
+                        && other.source.topic != alert.source.topic)
             };
 
             topic.with_id(&alert.state.id).iter().any(is_successor)

@@ -307,7 +307,7 @@ impl Alerting {
         // A task that starts continues from the level in its topic, whoever left it there.
         let is_adopted = |old: &Alert| {
             old.source.task.is_empty()
-                || event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task)
+                || (event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task))
         };
         let own = known.iter().position(|old| old.source.task == event.task);
         let replaced = own.or_else(|| known.iter().rposition(is_adopted));

@@ -307,7 +307,7 @@ impl Alerting {
             // The merge must learn of the groups that an isolated member has closed.
             !entry.listed().is_empty() || entry.failure.is_some() || self.mode().is_isolated()
         } else {
-            self.topics.latest(&topic, &key.group).is_some() || entry.is_behind() && entry.ended.is_some()
+            self.topics.latest(&topic, &key.group).is_some() || (entry.is_behind() && entry.ended.is_some())
         };
 
         if !is_needed {

@@ -1,4 +1,6 @@
 //! Decides what holds an alert. The queue, `plan`, the API and the console all ask [`Alerting::hold`].
+//!
+//! A rejoin also delays the *recoveries* of a routed group, whose alerts may have no record. `plan/group` decides that.
 
 use super::Hold;
 use crate::rejoin::MemberMode;

@@ -96,7 +96,7 @@ impl Connector {
         let has_only_cram = password.is_empty() && !cram_secret.is_empty();
 
         let is_offered = connection.server_info().get_auth_mechanism(mechanisms).is_some();
-        if self.tokens.is_some() || is_offered && !has_only_cram {
+        if self.tokens.is_some() || (is_offered && !has_only_cram) {
             return connection.auth(mechanisms, &Credentials::new(username.clone(), secret)).await.map(drop);
         }
 

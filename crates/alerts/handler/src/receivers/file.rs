@@ -119,7 +119,7 @@ fn resolve_references(
             READ_FROM_FILES.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
 
         // Members read the files of TLS themselves, so that certificates can be renewed.
-        if is_plain || is_secret(list, setting) && !list.ends_with("tls_config") {
+        if is_plain || (is_secret(list, setting) && !list.ends_with("tls_config")) {
             let reference = fields.shift_remove(&key).unwrap_or_default();
             if let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) {
                 fields.insert(setting.to_owned(), resolve(&key, reference));

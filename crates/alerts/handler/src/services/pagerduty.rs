@@ -105,7 +105,7 @@ impl Event {
 /// Version 1 also reports its rate limit with 403.
 pub(crate) fn rules(version: Version) -> Rules {
     let revise = move |status: u16, _: &Value, error: &mut DeliveryError| {
-        if status == 429 || status == 403 && version == Version::One {
+        if status == 429 || (status == 403 && version == Version::One) {
             error.retryable = true;
             error.cause = FailureCause::RateLimit;
             error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);

@@ -90,7 +90,7 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
 fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
     let hour = hours_around(readings, case.at).rfind(|hour| hour.start() <= case.at);
     hour.is_some_and(|hour| {
-        hour.lacks_value && (hour.peak.is_none() || case.is_now && readings.latest.is_none())
+        hour.lacks_value && (hour.peak.is_none() || (case.is_now && readings.latest.is_none()))
     })
 }
 

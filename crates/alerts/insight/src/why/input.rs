@@ -74,7 +74,7 @@ impl<'a> Walk<'a> {
         let has = |tags: &[model::Name], tag: &str| tags.iter().any(|name| **name == *tag);
         let mut tags = self.case.matchers.iter().map(|(tag, _)| tag);
         self.case.matchers.is_empty()
-            || tags.any(|tag| has(&by.tags, tag) || by.all && !has(&by.exclude, tag))
+            || tags.any(|tag| has(&by.tags, tag) || (by.all && !has(&by.exclude, tag)))
     }
 
     fn has_input(&self, node: usize) -> bool {

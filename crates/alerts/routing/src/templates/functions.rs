@@ -270,7 +270,7 @@ fn title(text: &str) -> String {
         } else {
             out.extend(c.to_uppercase())
         }
-        is_in_word = c.is_alphanumeric() || is_in_word && "_'.:".contains(c);
+        is_in_word = c.is_alphanumeric() || (is_in_word && "_'.:".contains(c));
     }
     out
 }

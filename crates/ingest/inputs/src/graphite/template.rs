@@ -122,7 +122,7 @@ impl Tree {
     pub fn insert(&mut self, filter: &str, template: Template) -> Result<(), Error> {
         let mut node = self;
         for part in filter.split('.') {
-            if part.is_empty() || part.contains('*') && part != "*" {
+            if part.is_empty() || (part.contains('*') && part != "*") {
                 return Err(Error::new(format!("invalid filter {filter:?}: each part is a name or `*`")));
             }
             // Names that match none of the longer filters fall back to the template of the shorter one.

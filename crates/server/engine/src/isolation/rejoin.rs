@@ -173,7 +173,7 @@ impl Engine {
             // Rounds that no longer get shorter would never end.
             is_last |= is_outpaced
                 || left >= left_before
-                || upto == ends && (started.elapsed() < SHORT_ROUND || left > left_before / 2);
+                || (upto == ends && (started.elapsed() < SHORT_ROUND || left > left_before / 2));
             left_before = left;
         }
     }

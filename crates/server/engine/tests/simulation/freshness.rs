@@ -44,7 +44,7 @@ pub fn pages(scene: &Scene, host: &str) -> [usize; 3] {
             .accepted(receiver)
             .iter()
             .filter(|notification| {
-                notification.id == host && notification.level != OK || notification.hosts.contains_key(host)
+                (notification.id == host && notification.level != OK) || notification.hosts.contains_key(host)
             })
             .count()
     })

@@ -325,10 +325,10 @@ impl Reference {
             }
 
             let is_wrong = expected.as_ref() != Some(&event);
-            if is_wrong
+            if (is_wrong
                 && (is_provisional
-                    || is_correction(idempotency_key)
-                        && provisional.iter().any(|(alert_id, ..)| alert_id == id))
+                    || (is_correction(idempotency_key)
+                        && provisional.iter().any(|(alert_id, ..)| alert_id == id))))
                 || misjudged.contains_key(id)
             {
                 verdict.excuses.extend(is_wrong.then_some(Excuse::OnlyLastLevel));

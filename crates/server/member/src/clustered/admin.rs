@@ -354,7 +354,7 @@ impl Member {
                 .map_err(cluster_error)?;
 
             let begun = Instant::now();
-            while self.is_assigned_shards(id) || self.is_seen(id) && self.has_replicas(id).await {
+            while self.is_assigned_shards(id) || (self.is_seen(id) && self.has_replicas(id).await) {
                 if begun.elapsed() >= LEAVE_TIMEOUT {
                     return Err(ClusterError::Unavailable(format!(
                         "{} still holds shards after {LEAVE_TIMEOUT:?}: see kapacitorctl shards; it is still leaving, run the command again",

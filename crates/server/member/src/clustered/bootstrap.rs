@@ -192,7 +192,7 @@ impl Member {
     /// Whether others must leave the bootstrap to this member: it has begun, or it has data and is free to begin.
     pub(super) fn claims_bootstrap(&self) -> bool {
         let is_free = self.options.bootstrap_expect > 0 && self.other_candidate().is_none();
-        self.is_bootstrapping() || self.is_only_voter() && is_free
+        self.is_bootstrapping() || (self.is_only_voter() && is_free)
     }
 
     /// Whether this member is about to bootstrap a cluster, or has done so.

@@ -200,7 +200,7 @@ impl Member {
 
         let catalog = self.catalog();
         isolated.iter().any(|id| !catalog.is_rejoining(*id))
-            || is_any_silent && catalog.deliveries().next().is_some()
+            || (is_any_silent && catalog.deliveries().next().is_some())
     }
 
     /// Waits until this member owns its topics again, and their interim owners have reported their deliveries in flight.
@@ -368,7 +368,7 @@ impl Member {
 
         // A member that knows a cluster ID, or votes in a group, never bootstraps another cluster.
         if !self.identity.cluster.load().is_empty()
-            || !self.control.status().voters.is_empty() && !self.is_only_voter()
+            || (!self.control.status().voters.is_empty() && !self.is_only_voter())
         {
             return Ok(());
         }

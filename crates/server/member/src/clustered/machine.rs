@@ -43,7 +43,7 @@ pub fn adopt(host: &Host) -> Result<(), Error> {
     let state = &host.recovery.state;
     let me = host.replicated.me;
     let index = host.catalog().applied();
-    if is_clustered(log, state)? || index == 0 && log.groups().is_empty() {
+    if is_clustered(log, state)? || (index == 0 && log.groups().is_empty()) {
         return Ok(());
     }
     tracing::info!("this member was standalone until now; its data becomes the initial state of a cluster");

@@ -206,8 +206,9 @@ impl<'a> Evidence<'a> {
 
         // The source has the name that an anonymous topic had before it was renumbered.
         let is_any_node = !is_complete || task_of_topic(&source.topic).is_some();
-        let feeds =
-            |name: &str| upstream.contains(name) || !is_anonymous && (is_any_node || *name == *source.topic);
+        let feeds = |name: &str| {
+            upstream.contains(name) || (!is_anonymous && (is_any_node || *name == *source.topic))
+        };
 
         let mut closest = None;
         for node in nodes.iter().filter(|node| node.topics().any(feeds)) {

@@ -6,11 +6,16 @@ use crate::{MemberStatus, MemberView, Problem, Severity};
 const LISTED_MAX: usize = 8;
 
 pub fn critical(what: impl Into<String>, advice: impl Into<String>) -> Problem {
-    Problem { severity: Severity::Critical, what: what.into(), advice: advice.into(), subject: None }
+    Problem::new(Severity::Critical, what, advice)
 }
 
 pub fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {
-    Problem { severity: Severity::Warning, what: what.into(), advice: advice.into(), subject: None }
+    Problem::new(Severity::Warning, what, advice)
+}
+
+/// A warning on which nobody needs to act. `reason` explains why.
+pub fn informational(what: String, reason: &str) -> Problem {
+    Problem { is_informational: true, ..warning(what, format!("nothing: {reason}")) }
 }
 
 /// True if a member is believed able to vote. An unresponsive member cannot, whatever its status: without quorum it cannot be

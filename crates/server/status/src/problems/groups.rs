@@ -1,6 +1,6 @@
 //! Rules about Raft groups: leaders, quorum, replicas and lag.
 
-use super::format::{are, count, critical, is_available, list, shard_list, span, warning};
+use super::format::{are, count, critical, informational, is_available, list, shard_list, span, warning};
 use crate::{ClusterStatus, GroupView, Problem, ShardView, State, Subject};
 use std::collections::BTreeMap;
 
@@ -192,9 +192,9 @@ pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let moving: Vec<&ShardView> = status.shards.iter().filter(elsewhere).collect();
 
     if !moving.is_empty() {
-        found.push(warning(
+        found.push(informational(
             format!("replicas of {} are being moved", numbered(&moving)),
-            "nothing: members copy them; watch with kapacitorctl shards, and leave the members running until it is done",
+            "members copy them; watch with kapacitorctl shards, and leave the members running until it is done",
         ));
     }
 }

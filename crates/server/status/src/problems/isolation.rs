@@ -1,6 +1,6 @@
 //! A rule about members that are or were isolated.
 
-use super::format::{count, critical, span, warning};
+use super::format::{count, critical, informational, span};
 use crate::{AloneView, ClusterStatus, MemberStatus, Problem};
 
 /// How long a past isolation is still reported.
@@ -23,14 +23,14 @@ pub(super) fn isolated(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
                 "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
             )),
-            Some(until) if now - until < REPORT_SECONDS => found.push(warning(
+            Some(until) if now - until < REPORT_SECONDS => found.push(informational(
                 format!(
                     "{name} was isolated for {} and backfilled {}; {} differed from what it had reported",
                     span(until - since),
                     count(*points as usize, "point"),
                     count(*differing as usize, "alert")
                 ),
-                "nothing: the cluster has counted them, and receivers were notified",
+                "the cluster has counted them, and receivers were notified",
             )),
             Some(_) => {}
         }

@@ -272,7 +272,7 @@ async fn collect(
         };
 
         round.is_in_batch =
-            matches!(data, Data::Begin(_)) || round.is_in_batch && matches!(data, Data::Point(_));
+            matches!(data, Data::Begin(_)) || (round.is_in_batch && matches!(data, Data::Point(_)));
         data.encode(&mut round.output);
         has_output.notify_one();
 

@@ -116,7 +116,7 @@ impl Choice {
 
         // Either name may come first in a round.
         let is_reporting = self.last >= previous.unwrap_or(time).min(time);
-        if self.name.is_empty() || !is_reporting && time.saturating_sub(self.last) > SILENCE_MAX {
+        if self.name.is_empty() || (!is_reporting && time.saturating_sub(self.last) > SILENCE_MAX) {
             *self = Choice { name: name.to_owned(), since: time, last: time, value };
             return false;
         }

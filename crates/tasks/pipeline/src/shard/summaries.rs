@@ -37,7 +37,7 @@ fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
 
         let is_source = task.sources.iter().any(|source| source.node == node);
         let passes_all =
-            operator.half == Some(Half::Window) || is_source && nodes[node].definition.filter().is_none();
+            operator.half == Some(Half::Window) || (is_source && nodes[node].definition.filter().is_none());
         let feeds_only_alert =
             matches!(nodes[node].children[..], [child] if is_alert(child)) && nodes[node].taps.is_empty();
         (!passes_all && !feeds_only_alert).then(|| Box::new(Summary::Output(Records::new(budget.clone()))))

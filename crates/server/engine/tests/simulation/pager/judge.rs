@@ -82,7 +82,7 @@ impl Judge {
     pub fn model(&mut self) -> &mut Model {
         self.model.now = self.begun.elapsed().div_duration_f64(TICK) as i64;
         for endpoint in self.model.endpoints.values_mut() {
-            endpoint.is_failing = !self.is_calm || self.is_muted && endpoint.is_routed;
+            endpoint.is_failing = !self.is_calm || (self.is_muted && endpoint.is_routed);
             endpoint.is_in_doubt |= !self.is_calm;
         }
 

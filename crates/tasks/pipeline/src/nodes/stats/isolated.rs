@@ -51,7 +51,7 @@ pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>
         let sent = states.get(*group);
         sent.note_seen(first);
         sent.entry = 0;
-        sent.is_seen() || most_are_active && local.contains(group)
+        sent.is_seen() || (most_are_active && local.contains(group))
     });
     (!groups.is_empty()).then_some(groups)
 }
