@@ -163,7 +163,9 @@ fn read_handler(
 fn check_keys(text: &str, known: &[&str]) -> Result<(), String> {
     for key in vars::read_document(text, Format::Yaml)?.values.keys() {
         let is_known = known.iter().any(|known| known.eq_ignore_ascii_case(key));
-        if let Some(meant) = tick::did_you_mean(key, known.iter().copied()).filter(|_| !is_known) {
+        if let Some(meant) = tick::did_you_mean(key, known.iter().copied())
+            && !is_known
+        {
             return Err(format!("unknown key {key}: did you mean {meant}?"));
         }
     }
@@ -179,8 +181,11 @@ fn hide(value: &mut Value, shown: &Value) {
         }
         (Value::String(text), Value::String(shown)) => {
             // Of a URL only parts are hidden.
-            let around = shown.split_once(HIDDEN).zip(shown.rsplit_once(HIDDEN));
-            if around.is_some_and(|((begin, _), (_, end))| text.starts_with(begin) && text.ends_with(end)) {
+            if let Some((begin, _)) = shown.split_once(HIDDEN)
+                && let Some((_, end)) = shown.rsplit_once(HIDDEN)
+                && text.starts_with(begin)
+                && text.ends_with(end)
+            {
                 text.clone_from(shown);
             }
         }

@@ -24,7 +24,9 @@ pub(super) fn candidates(list: &str) -> Result<Vec<Url>, ClientError> {
     let mut found: Vec<Url> = Vec::new();
     for text in split(list) {
         let mut url = parse(text)?;
-        if let Some(first) = found.first().filter(|_| url.username().is_empty()) {
+        if let Some(first) = found.first()
+            && url.username().is_empty()
+        {
             // These fail only for a URL without a host.
             let _ = url.set_username(first.username());
             let _ = url.set_password(first.password());

@@ -100,7 +100,10 @@ fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -
 
 fn describe_next(handler: &ExplainedHandler, zone: &TimeZone) -> Option<String> {
     let is_retrying = handler.pending.as_ref().is_some_and(|pending| pending.attempts > 0);
-    let due = handler.due.as_ref().filter(|_| !is_retrying)?;
+    if is_retrying {
+        return None;
+    }
+    let due = handler.due.as_ref()?;
     let what = match handler.reason.as_str() {
         "unwanted" => return None,
         "firing" => "notification",

@@ -103,8 +103,10 @@ impl Tally {
         let mut ended: Results = on_old.iter().map(|id| (id.clone(), result(Verdict::Missing))).collect();
         let mut by_topic: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for Task { id, topics, allowance } in tasks {
-            for topic in BTreeSet::from_iter(topics).into_iter().filter(|_| on_old.contains(&id)) {
-                by_topic.entry(topic).or_default().push((id.clone(), allowance));
+            if on_old.contains(&id) {
+                for topic in BTreeSet::from_iter(topics) {
+                    by_topic.entry(topic).or_default().push((id.clone(), allowance));
+                }
             }
             ended.insert(id, result(Verdict::NotCompared));
         }

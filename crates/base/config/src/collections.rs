@@ -47,7 +47,9 @@ impl Setting for Vec<String> {
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
-        if let Some(list) = value.get_ref().as_str().filter(|_| field.commas) {
+        if let Some(list) = value.get_ref().as_str()
+            && field.commas
+        {
             *self = split_at_commas(list);
         } else if let Some(strings) = read_strings(value, walk) {
             *self = strings;

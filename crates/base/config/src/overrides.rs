@@ -212,7 +212,7 @@ impl Config {
     pub fn with(&self, overrides: &Overrides) -> Result<Config, String> {
         let mut config = self.clone();
         for (field, setting) in self.fields().iter().zip(config.settings_mut()) {
-            let elements = overrides.0.get(field.key).filter(|_| field.overridable);
+            let elements = if field.overridable { overrides.0.get(field.key) } else { None };
             for (name, element) in elements.into_iter().flatten() {
                 element
                     .apply(name, field, setting)

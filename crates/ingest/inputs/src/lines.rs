@@ -253,7 +253,9 @@ impl<'s> Lines<'s> {
 
     /// Flushes the remaining lines.
     pub fn finish(self) -> ConversionStats {
-        if let Some(sink) = self.sink.filter(|_| !self.text.is_empty()) {
+        if let Some(sink) = self.sink
+            && !self.text.is_empty()
+        {
             sink(&self.text);
         }
         self.written

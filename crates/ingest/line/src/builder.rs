@@ -70,6 +70,8 @@ impl Builder {
             if run.rows() > 0
                 && let Some(shape) = self.shapes[run.origin_number as usize].as_mut()
             {
+                // The hint sizes the next run. It shrinks by at most a quarter per run, so that one small
+                // write between large ones does not force their columns to reallocate repeatedly.
                 shape.rows_hint = run.rows().max(shape.rows_hint - shape.rows_hint / 4);
                 finished.push((run.lane, run.finish(shape)));
             }

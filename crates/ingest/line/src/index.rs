@@ -128,7 +128,10 @@ impl SeriesIndex {
             key_len(rest).map(|len| (len, self.hash(&rest[..len])))?
         };
         // A key found ahead is a hint, perhaps a stale one: it counts only if a space follows.
-        let key = rest.get(..len).filter(|_| rest.get(len) == Some(&b' '))?;
+        if rest.get(len) != Some(&b' ') {
+            return None;
+        }
+        let key = rest.get(..len)?;
         let id = self.lookup_hashed(key, hash)?;
         self.entries[id as usize].plain.then_some((id, len))
     }

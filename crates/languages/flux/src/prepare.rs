@@ -114,7 +114,7 @@ fn with_secrets(script: &str, secrets: &BTreeMap<String, String>) -> Result<Stri
             && call[4].is_word("key")
             && call[7].is_sign(b')');
 
-        if let Some(secret) = call[6].value().filter(|_| is_call).and_then(|key| secrets.get(&key)) {
+        if is_call && let Some(secret) = call[6].value().and_then(|key| secrets.get(&key)) {
             out.push_str(&script[end..call[0].start]);
             out.push_str(&quote(secret));
             end = call[7].end();
@@ -135,7 +135,8 @@ pub(crate) fn text_of(value: &[Token<'_>], tokens: &[Token<'_>]) -> Option<Strin
     // The literal must be the whole value, so only another statement may follow it.
     let ends = |at: usize| tokens.get(at).is_none_or(|next| next.kind == Kind::Word);
     let (at, set) = tokens.windows(3).enumerate().find(|(_, set)| is_set(set))?;
-    set[2].value().filter(|_| ends(at + 3))
+    let value = set[2].value()?;
+    ends(at + 3).then_some(value)
 }
 
 /// Sets what `tasks.lastSuccess()` returns, before the options of the task.

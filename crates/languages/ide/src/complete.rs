@@ -62,7 +62,7 @@ pub fn is_name(text: &str, offset: usize) -> bool {
 /// The opening quote of an unterminated string or reference.
 fn quote(cursor: &Cursor<'_>, last: Token) -> Option<char> {
     let first = cursor.word(last).chars().next().filter(|first| ['"', '\''].contains(first));
-    first.filter(|_| last.kind == TokenKind::Error)
+    if last.kind == TokenKind::Error { first } else { None }
 }
 
 /// Returns the completions at `offset`, without filtering them by the typed prefix. `arriving` is empty if the

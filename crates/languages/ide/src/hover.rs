@@ -75,7 +75,7 @@ pub fn hover(text: &str, offset: usize) -> Option<Hover> {
         let program = syntax::parse(text).program;
         let vars = tick::declared_vars(&program);
         let var = vars.iter().find(|var| var.name.name == named.name)?;
-        let value = var.default.filter(|_| var.value_type.is_some()).map(tick::format_expr);
+        let value = if var.value_type.is_some() { var.default.map(tick::format_expr) } else { None };
         let ty = var.value_type.map_or("", |ty| ty.declared_name());
         let code = match value {
             Some(value) => format!("var {} = {value}", named.name),
@@ -98,7 +98,10 @@ pub fn definition(text: &str, offset: usize) -> Option<Span> {
 /// Describes the innermost call around `offset`.
 pub fn signature(text: &str, offset: usize) -> Option<Signature> {
     let cursor = Cursor::at(text, offset);
-    let open = cursor.open_call().filter(|_| !cursor.is_in_comment)?;
+    if cursor.is_in_comment {
+        return None;
+    }
+    let open = cursor.open_call()?;
     let (call, about) = describe(&cursor, open.name)?;
     let about = about.split("\n\n").next().unwrap_or_default().to_owned();
     Some(Signature { call, about, argument: open.argument })

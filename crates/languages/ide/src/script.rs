@@ -53,7 +53,10 @@ pub fn evaluate(text: &str, parsed: &mut ParsedScript, task_type: TaskType) -> R
             add(errors, error);
         }
 
-        let Some(at) = at.filter(|_| errors.len() < ERRORS_MAX && !is_whole) else { return recorder };
+        if errors.len() >= ERRORS_MAX || is_whole {
+            return recorder;
+        }
+        let Some(at) = at else { return recorder };
         if let StatementKind::Declaration { name, .. } | StatementKind::TypeDeclaration { name, .. } =
             program.statements.remove(at).kind
         {

@@ -20,7 +20,9 @@ pub(crate) fn number(text: &str) -> Result<Number, String> {
     let magnitude = integer(text.trim_start_matches(['+', '-']));
     let signs = text.len() - text.trim_start_matches(['+', '-']).len();
     let negative = text.starts_with('-');
-    if let Some(magnitude) = magnitude.filter(|_| signs <= 1) {
+    if let Some(magnitude) = magnitude
+        && signs <= 1
+    {
         if signs == 0 || magnitude == 0 {
             number.uint = Some(magnitude);
         }

@@ -220,7 +220,8 @@ impl Marker {
         for (origin, text) in parts.parts() {
             let argument = arguments.iter().find(|argument| argument.text() == Some(text));
             let given = argument.and_then(|argument| self.find_given(argument));
-            match self.find(text).or(given).filter(|_| origin != Origin::Author) {
+            let known = if origin == Origin::Author { None } else { self.find(text).or(given) };
+            match known {
                 Some(known) => {
                     for (origin, text) in known.parts() {
                         marked.push(origin, text);

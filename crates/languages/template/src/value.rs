@@ -258,7 +258,7 @@ impl<'a> Span<'a> {
     }
 
     pub(crate) fn string(&self) -> Option<String> {
-        self.list.string().filter(|_| self.len() == self.list.len())
+        if self.len() == self.list.len() { self.list.string() } else { None }
     }
 
     pub(crate) fn type_name(&self) -> &'a str {

@@ -101,7 +101,10 @@ pub struct FluxRun {
 impl FluxRun {
     /// Why it failed.
     pub fn error(&self) -> Option<&str> {
-        self.log.last().filter(|_| self.status == FluxStatus::Failed).map(|last| &*last.message)
+        if self.status != FluxStatus::Failed {
+            return None;
+        }
+        self.log.last().map(|last| &*last.message)
     }
 }
 

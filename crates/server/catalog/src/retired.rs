@@ -19,6 +19,7 @@ pub struct Retired {
 impl Retired {
     /// Whether a key belongs to the view, and must not be stored.
     pub(crate) fn hides(&self, key: &Key) -> bool {
+        // Keys compare in declaration order, and those that cluster version 4 introduced start at `Clock`.
         self.decoded.is_some() && *key >= Key::Clock
     }
 }

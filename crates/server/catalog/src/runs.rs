@@ -62,13 +62,16 @@ impl Definitions {
         topics: Handlers,
     ) {
         let revision = self.applied;
-        let since = self.runs.get(id).filter(|_| continues.is_some()).map_or(revision, |run| run.since);
+        let since = match self.runs.get(id) {
+            Some(run) if continues.is_some() => run.since,
+            _ => revision,
+        };
 
         // Two members may propose the same reload.
-        let renumbered = self
-            .runs
-            .get(id)
-            .map(|run| continues.filter(|_| *run.definition != *definition).unwrap_or_default().to_vec());
+        let renumbered = self.runs.get(id).map(|run| match continues {
+            Some(nodes) if *run.definition != *definition => nodes.to_vec(),
+            _ => Vec::new(),
+        });
 
         self.task_changes.push(TaskChange::Started {
             task: id.clone(),

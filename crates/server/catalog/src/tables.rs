@@ -31,7 +31,10 @@ impl StoredTables {
         replaces: bool,
     ) -> Result<Outcome, Rejection> {
         let before = self.all.get(name);
-        let mut table = before.filter(|_| !replaces).map(|table| Table::clone(table)).unwrap_or_default();
+        let mut table = match before {
+            Some(table) if !replaces => Table::clone(table),
+            _ => Table::default(),
+        };
         for (row, values) in serde_json::from_str::<Table>(rows).unwrap_or_default() {
             let mut merged = table.remove(&row).and_then(|row| row.as_object().cloned()).unwrap_or_default();
             match values {

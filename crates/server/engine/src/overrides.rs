@@ -66,7 +66,9 @@ impl Engine {
         self.enforce(Command::SetConfigOverrides { before: replicated.revision, json }).await?;
         drop(guard);
         let nodes = nodes_that_read(&server, &configuration.server.load());
-        if let Some(engine) = self.weak.upgrade().filter(|_| !nodes.is_empty()) {
+        if let Some(engine) = self.weak.upgrade()
+            && !nodes.is_empty()
+        {
             let restarted = tokio::spawn(async move { engine.restart_tasks_with(&nodes).await });
             let _ = tokio::time::timeout(RESTART_TIMEOUT, restarted).await;
         }

@@ -120,7 +120,10 @@ impl Engine {
         let tasks = self.host.router.tasks();
         let table = self.catalog().tables().get(name).cloned();
         let readers = Readers::of(tasks.iter().map(|task| &**task), name);
-        let Some(table) = table.filter(|_| !readers.exact.is_empty() || !readers.by_prefix.is_empty()) else {
+        if readers.exact.is_empty() && readers.by_prefix.is_empty() {
+            return Vec::new();
+        }
+        let Some(table) = table else {
             return Vec::new();
         };
         let rows = table.iter().filter(|(row, _)| is_wanted(row));

@@ -160,7 +160,9 @@ impl CatalogStore {
             changes.delete(Family::Raft, command_key(command));
         }
 
-        if let Some(position) = applied.as_ref().filter(|_| applied != saved) {
+        if let Some(position) = applied.as_ref()
+            && applied != saved
+        {
             changes.put(Family::Raft, POSITION, position.encode());
         }
         (!changes.is_empty()).then_some(Checkpoint { changes, position: applied, version })

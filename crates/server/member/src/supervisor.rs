@@ -99,7 +99,7 @@ fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<RestoredLevels
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
         let of_topic =
-            resets.range((topic.into(), "".into())..).take_while(|((name, _), _)| **name == *topic);
+            resets.range((topic.into(), "".into())..).take_while(|((name, _id), _reset)| **name == *topic);
         for ((_, id), reset) in of_topic {
             let found = found.get_or_insert_default();
             found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);

@@ -47,7 +47,9 @@ impl Trend {
         }
 
         // A timer that fires early samples the same interval twice. An empty sample would look like an outage.
-        if let Some(last) = self.samples.back_mut().filter(|_| interval == self.last) {
+        if let Some(last) = self.samples.back_mut()
+            && interval == self.last
+        {
             *last = Sample { points: last.points + sample.points, errors: last.errors + sample.errors };
             return;
         }

@@ -38,7 +38,9 @@ pub async fn withheld(
     }
 
     let responses = membership.call_all(&GetWithheld).await;
-    for (kind, withheld) in responses.received.into_iter().flat_map(|(_, (of_member, _))| of_member) {
+    for (kind, withheld) in
+        responses.received.into_iter().flat_map(|(_member, (of_member, _is_closed))| of_member)
+    {
         let sum = all.entry(kind).or_default();
         sum.count += withheld.count;
         sum.latest.extend(withheld.latest);

@@ -373,7 +373,8 @@ impl ClusterStatus {
         let named = |member: &&MemberView| member.id == text || member.name == text;
         self.members.iter().find(named).or_else(|| {
             let mut matching = self.members.iter().filter(|member| member.id.starts_with(text));
-            matching.next().filter(|_| text.len() >= ABBREVIATED_MIN && matching.next().is_none())
+            let first = matching.next()?;
+            (text.len() >= ABBREVIATED_MIN && matching.next().is_none()).then_some(first)
         })
     }
 

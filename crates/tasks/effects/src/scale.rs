@@ -39,9 +39,12 @@ impl Scalers {
         }
 
         let table = platform.section();
-        let all: Vec<_> =
-            self.sections.iter().filter(|((section_platform, _), _)| *section_platform == platform).collect();
-        let named = all.iter().find(|((_, known), _)| known == id);
+        let all: Vec<_> = self
+            .sections
+            .iter()
+            .filter(|((section_platform, _id), _scaler)| *section_platform == platform)
+            .collect();
+        let named = all.iter().find(|((_platform, section_id), _scaler)| section_id == id);
         match (named, &all[..]) {
             (Some((_, scaler)), _) => Ok(scaler),
             (None, []) => Err(permanent!(

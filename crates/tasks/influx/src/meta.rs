@@ -91,8 +91,8 @@ impl MetaNode {
             // The URL may hold a password.
             let response = response.map_err(|error| self.failed(&root_cause(&error.without_url())))?;
             let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
-            match location.filter(|_| response.status().is_redirection()).map(|location| url.join(location)) {
-                Some(Ok(next)) => url = next,
+            match location.map(|location| url.join(location)) {
+                Some(Ok(next)) if response.status().is_redirection() => url = next,
                 _ => return Ok(response),
             }
         }

@@ -74,7 +74,9 @@ fn origins(parts: &[&Rows], picks: &[Pick]) -> OriginColumn {
         OriginColumn::Many(_) => false,
     });
 
-    if let Some(common) = common.filter(|_| same) {
+    if let Some(common) = common
+        && same
+    {
         return OriginColumn::One(common.clone());
     }
 

@@ -57,14 +57,14 @@ pub struct Property {
     pub set: fn(&mut dyn Any, &Args<'_>) -> Result<(), ArgumentError>,
 }
 
-/// Writes the properties of a definition type: `properties!(Window { "period" => |d, a| { ... } })`.
+/// Writes the properties of a definition type: `properties!(Window { "period" => |node, args| { ... } })`.
 #[macro_export]
 macro_rules! properties {
-    ($type:ty { $($name:literal => |$d:ident, $a:ident| $body:expr),* $(,)? }) => {
+    ($type:ty { $($name:literal => |$node:ident, $args:ident| $body:expr),* $(,)? }) => {
         &[$($crate::node::Property {
             name: $name,
-            set: |definition, $a| {
-                let $d = definition.downcast_mut::<$type>().expect("a property of its own kind");
+            set: |definition, $args| {
+                let $node = definition.downcast_mut::<$type>().expect("a property of its own kind");
                 $body;
                 Ok(())
             },

@@ -143,7 +143,7 @@ impl<'a> Reach<'a> {
     }
 
     fn may_have_id(&self, alert: RecordedAlert<'_>) -> bool {
-        let first = self.above.first().filter(|_| self.is_plain).map(|(at, _)| *at);
+        let first = if self.is_plain { self.above.first().map(|(at, _)| *at) } else { None };
         let source = self.task.sources.iter().find(|source| Some(source.node) == first);
         let name = source.and_then(|source| source.measurement.as_deref()).unwrap_or(alert.measurement);
 

@@ -152,7 +152,7 @@ impl<'g> Classes<'g> {
             // A `stats` node counts what one certain node sends.
             let inputs = if node.is_tap() { &classes } else { &outputs };
             let parents: Vec<usize> = node.parents.iter().map(|&parent| inputs[parent]).collect();
-            let passed = parents.first().copied().filter(|_| node.definition.is_transparent());
+            let passed = if node.definition.is_transparent() { parents.first().copied() } else { None };
             let kind = node.kind.name;
             let provides = node.provides.name();
             let below = wanted_below(graph, at);
@@ -211,9 +211,11 @@ impl Shard {
         let at = self.position(&old.task.id).expect("the task was just started");
         let new = &mut self.tasks[at];
         let continued = continued_alerts(&old.task, &new.task, &kept);
-        for &node in continued.iter().filter(|_| has_state) {
-            if let (Some(old), Some(new)) = (&old.states[node], &mut new.allocate().states[node]) {
-                continue_clocks(&**old, &mut **new);
+        if has_state {
+            for &node in &continued {
+                if let (Some(old), Some(new)) = (&old.states[node], &mut new.allocate().states[node]) {
+                    continue_clocks(&**old, &mut **new);
+                }
             }
         }
 

@@ -314,7 +314,9 @@ impl<S: GroupState> AnyStates for States<S> {
         }
 
         let ((used, mut values), rest): ((u64, Vec<S>), _) = postcard::take_from_bytes(bytes)?;
-        if let Some(trailer) = self.trailer.as_ref().filter(|_| !rest.is_empty()) {
+        if let Some(trailer) = self.trailer.as_ref()
+            && !rest.is_empty()
+        {
             (trailer.read)(&mut values, rest)?;
         }
         if values.len() > CHUNK {

@@ -113,15 +113,17 @@ impl Crashes {
 
         // No entry is to blame for an external kill or a power cut.
         let is_own_fault = out_of_memory || marks.ended_by_fault();
-        for mark in found.into_iter().filter(|_| is_own_fault) {
-            let Mark { shard, index, task, clock } = mark;
-            let crash = Crash { shard, index, task, clock, times: 1, out_of_memory };
-            tracing::warn!(
-                shard = crash.shard,
-                index = crash.index,
-                "the previous process crashed while processing this log entry; whatever crashes it there again is quarantined"
-            );
-            add(&mut own, crash);
+        if is_own_fault {
+            for mark in found {
+                let Mark { shard, index, task, clock } = mark;
+                let crash = Crash { shard, index, task, clock, times: 1, out_of_memory };
+                tracing::warn!(
+                    shard = crash.shard,
+                    index = crash.index,
+                    "the previous process crashed while processing this log entry; whatever crashes it there again is quarantined"
+                );
+                add(&mut own, crash);
+            }
         }
 
         own.retain(|crash| !is_saved(&state, crash));

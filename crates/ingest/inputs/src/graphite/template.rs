@@ -126,7 +126,7 @@ impl Tree {
                 return Err(Error::new(format!("invalid filter {filter:?}: each part is a name or `*`")));
             }
             // Names that match none of the longer filters fall back to the template of the shorter one.
-            let inherited = node.template.clone().filter(|_| part == "*");
+            let inherited = if part == "*" { node.template.clone() } else { None };
             let new = || Tree { children: BTreeMap::new(), template: inherited };
             node = node.children.entry(part.to_owned()).or_insert_with(new);
         }

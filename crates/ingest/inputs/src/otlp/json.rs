@@ -145,7 +145,7 @@ pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(),
 fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader) -> InheritedTags<'a> {
     tags.push("otel.library.name".into(), scope.name)?;
     tags.push("otel.library.version".into(), scope.version)?;
-    with_attributes(tags, scope.attributes.filter(|_| reader.scope_attributes))
+    with_attributes(tags, if reader.scope_attributes { scope.attributes } else { None })
 }
 
 fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> InheritedTags<'a> {

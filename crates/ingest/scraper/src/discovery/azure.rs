@@ -141,7 +141,10 @@ fn uniform_set(Resource { id, properties }: &Resource) -> Option<&String> {
 /// The address of a machine at its primary interface.
 fn ip(Resource { properties, .. }: &Resource) -> Option<&String> {
     let is_primary = properties.primary == Some(true) && properties.virtual_machine.is_some();
-    properties.ip_configurations.0.first().filter(|_| is_primary)?.properties.ip.as_ref()
+    if !is_primary {
+        return None;
+    }
+    properties.ip_configurations.0.first()?.properties.ip.as_ref()
 }
 
 #[cfg(test)]

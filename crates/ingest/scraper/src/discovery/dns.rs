@@ -121,8 +121,11 @@ impl Resolver {
 
     /// The fully qualified names to try, in order.
     fn candidates(&self, name: &str) -> Vec<String> {
-        let domains = self.search.iter().filter(|_| !name.ends_with('.'));
-        let mut names: Vec<String> = domains.map(|domain| format!("{name}.{domain}")).collect();
+        if name.ends_with('.') {
+            return vec![name.to_owned()];
+        }
+
+        let mut names: Vec<String> = self.search.iter().map(|domain| format!("{name}.{domain}")).collect();
         let place = if name.matches('.').count() >= self.ndots { 0 } else { names.len() };
         names.insert(place, name.to_owned());
         names

@@ -61,7 +61,7 @@ fn read_all(patterns: &[String], known: &TargetsByFile) -> TargetsByFile {
         for path in paths {
             let targets = read(&path, &mut bytes_left).unwrap_or_else(|error| {
                 tracing::warn!(path = %path.display(), %error, "cannot read a file with targets");
-                let kept = known.get(&path).filter(|_| error.kind() != ErrorKind::NotFound);
+                let kept = if error.kind() == ErrorKind::NotFound { None } else { known.get(&path) };
                 kept.cloned().unwrap_or_default()
             });
             found.insert(path, targets);

@@ -43,10 +43,13 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Findings) {
         let (call, groups) = if by.all {
             (step.property("id"), "tags".to_owned())
         } else {
-            (step.property("id").filter(|_| !tags.is_empty()), tags.join(", "))
+            let call = if tags.is_empty() { None } else { step.property("id") };
+            (call, tags.join(", "))
         };
 
-        if let Some(call) = call.filter(|_| !distinguishes_groups) {
+        if let Some(call) = call
+            && !distinguishes_groups
+        {
             found.at(
                 call,
                 format!("All groups by {groups} share this id, so the topic treats them as one alert: it resolves when any of them recovers."),
@@ -256,7 +259,10 @@ pub fn repeated(flow: &Flow<'_>, found: &mut Findings) {
         let is_reminder = flow.above(at).find_map(rhythm::every).is_some_and(|every| every >= REMINDER);
         let changes_only = flow.above(at).any(|step| step.kind == "changeDetect");
         let handler = step.properties.iter().find(|call| MESSAGES.iter().any(|name| call.is(name)));
-        if let Some(call) = handler.filter(|_| !is_reminder && !changes_only) {
+        if let Some(call) = handler
+            && !is_reminder
+            && !changes_only
+        {
             found.at(
                 call,
                 "While the alert is firing, this sends a notification for every point.",

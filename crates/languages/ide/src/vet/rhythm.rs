@@ -33,7 +33,7 @@ fn ends_groups(step: &Step) -> Option<(i64, bool)> {
     let deletes = step.property("delete")?.args.first()?.value == Value::Bool(true);
     let time =
         step.duration("idle").map(|idle| (idle, true)).or(step.duration("period").map(|time| (time, false)));
-    time.filter(|_| deletes && step.kind == "barrier")
+    if deletes && step.kind == "barrier" { time } else { None }
 }
 
 pub fn ended_windows(flow: &Flow<'_>, found: &mut Findings) {
@@ -83,7 +83,9 @@ pub fn silent_deadman(flow: &Flow<'_>, found: &mut Findings) {
         let ended =
             flow.above(at).find_map(ended).filter(|(time, part)| time.saturating_add(time / part) < interval);
 
-        if let Some((time, _)) = ended.filter(|_| is_grouped) {
+        if let Some((time, _)) = ended
+            && is_grouped
+        {
             let message = format!(
                 "A silent group is deleted after {}, before its {} have elapsed, so no alert fires.",
                 shown(time),

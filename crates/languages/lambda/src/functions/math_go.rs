@@ -16,7 +16,7 @@ const ORDER_MAX: u64 = 1_000_000;
 
 /// Returns `None` if the order is too large for `libm`.
 fn order(n: i64) -> Option<i32> {
-    i32::try_from(n).ok().filter(|_| n.unsigned_abs() <= ORDER_MAX)
+    if n.unsigned_abs() <= ORDER_MAX { i32::try_from(n).ok() } else { None }
 }
 
 /// If the order is too large for `libm`, the result is 0 where `x` is infinite or far below the

@@ -43,7 +43,9 @@ fn digits(printer: &mut Printer, value: i64, base: u32, verb: char, upper: bool)
             printer.flags.zero = flags.zero;
             return;
         }
-    } else if let Some(width) = flags.width.filter(|_| flags.zero) {
+    } else if let Some(width) = flags.width
+        && flags.zero
+    {
         least = width.saturating_sub(usize::from(negative || flags.plus || flags.space));
     }
 

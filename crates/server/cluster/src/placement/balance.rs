@@ -115,7 +115,10 @@ impl Chains {
         while let Some(((cost, length), from)) = nearest(&chains, &done) {
             done[from] = true;
             for (to, step) in steps[from].iter().enumerate() {
-                let Some(step) = step.filter(|_| !done[to]) else { continue };
+                let Some(step) = *step else { continue };
+                if done[to] {
+                    continue;
+                }
                 let candidate = (cost + step.cost, length + 1);
                 if chains.costs[to].is_none_or(|known| candidate < known) {
                     chains.costs[to] = Some(candidate);

@@ -96,12 +96,12 @@ impl Status {
     /// The leader, if it was confirmed recently. Without a majority [`Status::leader`] stays as it was: a
     /// follower keeps its leader until it has won a pre-vote.
     pub fn confirmed_leader(&self) -> Option<MemberId> {
-        self.leader.filter(|_| self.silence.is_none_or(|silence| silence <= self.silence_max))
+        if self.silence.is_none_or(|silence| silence <= self.silence_max) { self.leader } else { None }
     }
 
     /// The leader, unless this replica has stopped or waits for disk space: it then keeps its last view.
     pub fn known_leader(&self) -> Option<MemberId> {
-        self.leader.filter(|_| self.fatal.is_none() && self.stalled.is_none())
+        if self.fatal.is_none() && self.stalled.is_none() { self.leader } else { None }
     }
 }
 

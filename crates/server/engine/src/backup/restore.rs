@@ -181,7 +181,8 @@ impl Writer<'_> {
         };
 
         if family == Family::Checkpoints
-            && let Some(shard) = shard_of(key).filter(|_| key[4..] == *POSITION)
+            && let Some(shard) = shard_of(key)
+            && key[4..] == *POSITION
         {
             // The members that had the shard are gone.
             let index = Position::decode(&value).map_err(Failure::permanent)?.id.index;

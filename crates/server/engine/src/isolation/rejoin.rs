@@ -138,7 +138,7 @@ impl Engine {
 
             let shards = (0..)
                 .zip(next.clone().into_iter().zip(upto.clone()))
-                .filter(|(_, (next, upto))| next <= upto);
+                .filter(|(_shard, (next, upto))| next <= upto);
             let backfills =
                 shards.map(|(shard, (next, upto))| cluster.backfill(&isolated.host, shard, next..=upto));
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();

@@ -241,7 +241,9 @@ impl Engine {
         change: &mut TaskChange,
     ) -> Result<(), TaskError> {
         let template = change.template_id.as_deref().or(before.template_id.as_deref());
-        if let Some(template) = template.filter(|_| change.redefines()) {
+        if let Some(template) = template
+            && change.redefines()
+        {
             let given = change.script.take().unwrap_or_default();
             change.script = Some(self.template_script(template, &given).await?);
         }

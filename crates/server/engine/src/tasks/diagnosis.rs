@@ -51,7 +51,10 @@ impl Evidence<'_> {
 impl Engine {
     /// The `from` nodes that get no points because they read the wrong place. This is cheap for a task that gets points.
     pub async fn diagnose_sources(&self, view: &TaskView) -> Vec<String> {
-        let Some(task) = view.running.as_ref().filter(|_| view.executing()) else { return Vec::new() };
+        if !view.executing() {
+            return Vec::new();
+        }
+        let Some(task) = view.running.as_ref() else { return Vec::new() };
         let is_idle = |source: &&Source| view.stats(task, source.node).emitted.get() == 0;
         let idle: Vec<&Source> = task.sources.iter().filter(is_idle).collect();
         if idle.is_empty() {
@@ -63,7 +66,10 @@ impl Engine {
 
     /// All diagnoses. This asks the other members and the shards.
     pub async fn diagnose(&self, view: &TaskView) -> Vec<String> {
-        let Some(task) = view.running.as_ref().filter(|_| view.executing()) else { return Vec::new() };
+        if !view.executing() {
+            return Vec::new();
+        }
+        let Some(task) = view.running.as_ref() else { return Vec::new() };
         let mut found = self.diagnose_sources(view).await;
         let evidence = Evidence { view, task, arrivals: self.arrivals().await };
         found.extend(input::misspelled_references(&evidence));

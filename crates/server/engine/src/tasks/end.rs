@@ -26,7 +26,9 @@ impl Engine {
     /// already ended.
     pub(super) fn end_last_run(&self, id: &str) -> bool {
         let stopped = self.catalog().ending().get(id).copied();
-        if let Some(index) = stopped.filter(|_| !self.ending.contains(id)) {
+        if let Some(index) = stopped
+            && !self.ending.contains(id)
+        {
             let topics = open_topics(&self.catalog(), id);
             self.end_task(&id.into(), topics, index);
         }

@@ -33,7 +33,8 @@ impl Engine {
         self.wait_for_runs().await?;
 
         let task = self.stored_task(id)?;
-        let Some(before) = self.running(id).filter(|_| !reset) else {
+        let before = if reset { None } else { self.running(id) };
+        let Some(before) = before else {
             drop(guard);
             let status = |status| TaskChange { status: Some(status), ..TaskChange::default() };
             self.update_task(id, status(Status::Disabled)).await?;

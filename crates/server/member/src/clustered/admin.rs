@@ -295,7 +295,8 @@ impl Member {
         let catalog = self.catalog();
         let by = |test: &dyn Fn(&catalog::Member) -> bool| {
             let mut found = catalog.members().filter(|member| test(member)).map(|member| member.id);
-            found.next().filter(|_| found.next().is_none())
+            let first = found.next()?;
+            found.next().is_none().then_some(first)
         };
         by(&|member| member.uuid == text || *member.name == *text)
             .or_else(|| by(&|member| text.len() >= 4 && member.uuid.starts_with(text)))

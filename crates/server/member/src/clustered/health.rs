@@ -285,8 +285,10 @@ impl Member {
             self.replica(*shard).is_some() && (is_isolated || !has_quorum || report.is_up_to_date(*shard))
         };
 
-        let mine =
-            (0..).zip(wanted).filter(|(_, (replicas, _))| replicas.contains(&me)).map(|(shard, _)| shard);
+        let mine = (0..)
+            .zip(wanted)
+            .filter(|(_shard, (replicas, _leader))| replicas.contains(&me))
+            .map(|(shard, _)| shard);
         let mut missing: Vec<u32> = mine.filter(|shard| !has(shard)).collect();
         if is_isolated && places.keys().any(has) {
             // Without quorum, the replicas of members that are down cannot move here.
@@ -343,9 +345,10 @@ impl Member {
 
         // During a change of voters a group needs a majority of both the old and the new ones.
         let control = self.control.status();
-        let is_placed = |((_, place), (replicas, _)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {
-            place.voters == replicas && place.replicas == replicas
-        };
+        let is_placed =
+            |((_shard, place), (replicas, _leader)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {
+                place.voters == replicas && place.replicas == replicas
+            };
         let is_settled = control.has_voters(&self.wanted_voters(&control))
             && self.wanted_places().is_some_and(|wanted| catalog.places().zip(wanted).all(is_placed));
 
@@ -359,7 +362,7 @@ impl Member {
         }
 
         let relayed = status.details.relays.iter().filter(|(_, via)| **via == uuid);
-        reasons.extend(relayed.map(|((from, to), _)| {
+        reasons.extend(relayed.map(|((from, to), _via)| {
             format!("{name} relays between {}", list(&[status.name(from), status.name(to)], "and"))
         }));
         reasons

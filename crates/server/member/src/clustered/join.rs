@@ -97,8 +97,10 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         }
 
         // A full disk hides the leader, although the others may have quorum. That is no reason to continue in isolation.
-        *member.lost.lock() =
-            lost.map(|since| since.max(writable_since)).filter(|_| member.cluster_id().is_some());
+        *member.lost.lock() = match lost {
+            Some(since) if member.cluster_id().is_some() => Some(since.max(writable_since)),
+            _ => None,
+        };
 
         // The leader gives the topics of a member with a full disk to others. It accepts writes for as long as it can.
         let can_take_over = |id: MemberId| member.is_seen(id) && member.is_fit_to_lead(id);
@@ -219,7 +221,7 @@ impl Member {
             // Only the interim owner knows which notifications it has planned.
             let planned = alerting.log.receivers().iter().filter(|(id, _)| alerting.may_need_plans(**id));
             let has_pending = queued
-                .map(|((topic, _), _)| &**topic)
+                .map(|((topic, _handler), _lane)| &**topic)
                 .chain(planned.map(|(_, receiver)| &*receiver.topic))
                 .any(is_own);
             has_pending.then(|| catalog.applied())

@@ -182,7 +182,10 @@ async fn request_checkpoint(
     status: &Status,
     state: &mut Supervision,
 ) {
-    let Some(leader) = status.leader.filter(|_| replica.saved.has_missed_one()) else { return };
+    let Some(leader) = status.leader else { return };
+    if !replica.saved.has_missed_one() {
+        return;
+    }
     if state.requested_at.is_some_and(|requested_at| requested_at.elapsed() < FULL_CHECKPOINT_INTERVAL) {
         return;
     }

@@ -102,7 +102,7 @@ impl Member {
             state.map(|state| (id, state)).map_err(|why| ClusterError::Unavailable(silent(why)))
         };
         let responses = try_join_all(live.iter().copied().map(ask)).await?;
-        let looped = responses.iter().map(|(_, (_, looped))| *looped).max().unwrap_or_default();
+        let looped = responses.iter().map(|(_member, (_state, looped))| *looped).max().unwrap_or_default();
         Ok((responses.into_iter().filter_map(|(id, (state, _))| Some((id, state?))).collect(), looped))
     }
 

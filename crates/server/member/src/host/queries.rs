@@ -164,9 +164,9 @@ impl Host {
         &self,
         tasks: &BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
     ) -> BTreeMap<Name, Duration> {
-        let expiring = tasks.iter().filter(|(_, (_, task))| task.graph.resolves_on_expiry());
-        let ttls =
-            expiring.map(|(id, (_, task))| (id, self.recovery.settings.lifetimes.ttl_of(task.group_ttl)));
+        let tasks = tasks.iter().map(|(id, (_run, task))| (id, task));
+        let expiring = tasks.filter(|(_, task)| task.graph.resolves_on_expiry());
+        let ttls = expiring.map(|(id, task)| (id, self.recovery.settings.lifetimes.ttl_of(task.group_ttl)));
         ttls.filter(|(_, ttl)| *ttl > 0)
             .map(|(id, ttl)| (id.clone(), Duration::from_nanos(ttl.unsigned_abs())))
             .collect()

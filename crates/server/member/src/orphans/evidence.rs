@@ -212,7 +212,10 @@ impl<'a> Evidence<'a> {
 
         let mut closest = None;
         for node in nodes.iter().filter(|node| node.topics().any(feeds)) {
-            closest = closest.max(Some(node.mismatch(recorded(alert)).filter(|_| is_complete)?));
+            if !is_complete {
+                return None;
+            }
+            closest = closest.max(Some(node.mismatch(recorded(alert))?));
         }
 
         Some(match closest {

@@ -56,9 +56,10 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let tolerated = |shard: &ShardView| {
         if is_unreplicated(status, shard) {
             Some(0)
+        } else if is_reported {
+            None
         } else {
             reduced(status, &shard.group, Some(shard.shard), status.replication_factor as usize)
-                .filter(|_| !is_reported)
         }
     };
     let affected: Vec<&ShardView> = status.shards.iter().filter(|shard| tolerated(shard).is_some()).collect();

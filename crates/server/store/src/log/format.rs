@@ -62,7 +62,7 @@ impl Op {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Header {
     pub op: Op,
-    /// The caller's own byte.
+    /// A tag that the writer chose for the entry. The log stores it without interpreting it.
     pub kind: u8,
     /// More records of the same call follow; a call counts only when it is complete.
     pub continues: bool,

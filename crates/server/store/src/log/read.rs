@@ -28,7 +28,7 @@ const GAP_MAX: usize = 8 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     pub index: u64,
-    /// The caller's own byte.
+    /// A tag that the writer chose for the entry. The log stores it without interpreting it.
     pub kind: u8,
     /// Entries read together share one buffer of at most 256 KiB, so copy what you keep.
     pub bytes: Bytes,

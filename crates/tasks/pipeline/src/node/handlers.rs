@@ -38,7 +38,7 @@ impl Method {
         name: "",
         go: "",
         failed: "",
-        open: |a| a.exactly(0).map(|()| Vec::new()),
+        open: |args| args.exactly(0).map(|()| Vec::new()),
         validate: |_| Ok(()),
         check: |_| Ok(()),
     };
@@ -56,14 +56,14 @@ pub struct Property {
 pub type Setter = fn(&mut Value, &Args<'_>) -> Result<(), ArgumentError>;
 
 /// For a property that is a field in Kapacitor.
-pub fn field<T: Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
-    *option = a.set::<T>()?.into();
+pub fn field<T: Arg + Into<Value>>(option: &mut Value, args: &Args<'_>) -> Result<(), ArgumentError> {
+    *option = args.set::<T>()?.into();
     Ok(())
 }
 
 /// For a property without arguments, which enables the option.
-pub fn flag(option: &mut Value, a: &Args<'_>) -> Result<(), ArgumentError> {
-    *option = a.flag()?.into();
+pub fn flag(option: &mut Value, args: &Args<'_>) -> Result<(), ArgumentError> {
+    *option = args.flag()?.into();
     Ok(())
 }
 

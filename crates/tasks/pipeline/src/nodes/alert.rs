@@ -53,41 +53,41 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Alert::default()))
     },
     properties: properties!(Alert {
-        "topic" => |d, a| d.topic = a.set()?,
-        "category" => |d, a| d.category = a.set()?,
-        "id" => |d, a| d.id = a.set()?,
-        "message" => |d, a| d.message = a.set()?,
-        "details" => |d, a| d.details = a.set()?,
-        "info" => |d, a| *d.level(Level::Info) = Some(a.set()?),
-        "warn" => |d, a| *d.level(Level::Warning) = Some(a.set()?),
-        "crit" => |d, a| *d.level(Level::Critical) = Some(a.set()?),
-        "infoReset" => |d, a| *d.reset(Level::Info) = Some(a.set()?),
-        "warnReset" => |d, a| *d.reset(Level::Warning) = Some(a.set()?),
-        "critReset" => |d, a| *d.reset(Level::Critical) = Some(a.set()?),
-        "flapping" => |d, a| d.set_flapping(a)?,
-        "history" => |d, a| d.history = a.set()?,
-        "levelTag" => |d, a| d.marks.level_tag = a.set()?,
-        "idTag" => |d, a| d.marks.id_tag = a.set()?,
-        "levelField" => |d, a| d.marks.level_field = a.set()?,
-        "idField" => |d, a| d.marks.id_field = a.set()?,
-        "messageField" => |d, a| d.marks.message_field = a.set()?,
-        "durationField" => |d, a| d.marks.duration_field = a.set()?,
-        "all" => |d, a| { d.all = a.flag()?; d.receiver = Receiver::Data },
-        "noRecoveries" => |d, a| { d.no_recoveries = a.flag()?; d.receiver = Receiver::Data },
-        "stateChangesOnly" => |d, a| d.set_state_changes_only(a)?,
-        "inhibit" => |d, a| d.add_inhibitor(a)?,
-        "for" => |d, a| d.delays.pending = a.set::<Duration>()?.0,
-        "keepFiringFor" => |d, a| d.delays.keep_firing = a.set::<Duration>()?.0,
-        "resolveOnExpiry" => |d, a| d.resolve_on_expiry = a.flag()?,
-        "runbook" => |d, a| d.annotations.insert(Event::RUNBOOK.to_owned(), a.set()?),
-        "annotation" => |d, a| {
-            a.exactly(2)?;
-            d.annotations.insert(a.get(0)?, a.get(1)?)
+        "topic" => |node, args| node.topic = args.set()?,
+        "category" => |node, args| node.category = args.set()?,
+        "id" => |node, args| node.id = args.set()?,
+        "message" => |node, args| node.message = args.set()?,
+        "details" => |node, args| node.details = args.set()?,
+        "info" => |node, args| *node.level(Level::Info) = Some(args.set()?),
+        "warn" => |node, args| *node.level(Level::Warning) = Some(args.set()?),
+        "crit" => |node, args| *node.level(Level::Critical) = Some(args.set()?),
+        "infoReset" => |node, args| *node.reset(Level::Info) = Some(args.set()?),
+        "warnReset" => |node, args| *node.reset(Level::Warning) = Some(args.set()?),
+        "critReset" => |node, args| *node.reset(Level::Critical) = Some(args.set()?),
+        "flapping" => |node, args| node.set_flapping(args)?,
+        "history" => |node, args| node.history = args.set()?,
+        "levelTag" => |node, args| node.marks.level_tag = args.set()?,
+        "idTag" => |node, args| node.marks.id_tag = args.set()?,
+        "levelField" => |node, args| node.marks.level_field = args.set()?,
+        "idField" => |node, args| node.marks.id_field = args.set()?,
+        "messageField" => |node, args| node.marks.message_field = args.set()?,
+        "durationField" => |node, args| node.marks.duration_field = args.set()?,
+        "all" => |node, args| { node.all = args.flag()?; node.receiver = Receiver::Data },
+        "noRecoveries" => |node, args| { node.no_recoveries = args.flag()?; node.receiver = Receiver::Data },
+        "stateChangesOnly" => |node, args| node.set_state_changes_only(args)?,
+        "inhibit" => |node, args| node.add_inhibitor(args)?,
+        "for" => |node, args| node.delays.pending = args.set::<Duration>()?.0,
+        "keepFiringFor" => |node, args| node.delays.keep_firing = args.set::<Duration>()?.0,
+        "resolveOnExpiry" => |node, args| node.resolve_on_expiry = args.flag()?,
+        "runbook" => |node, args| node.annotations.insert(Event::RUNBOOK.to_owned(), args.set()?),
+        "annotation" => |node, args| {
+            args.exactly(2)?;
+            node.annotations.insert(args.get(0)?, args.get(1)?)
         },
     }),
     counters: &[
@@ -242,15 +242,15 @@ impl Alert {
         self.state_changes_only.is_some()
     }
 
-    fn set_flapping(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
-        a.exactly(2)?;
-        self.flapping = Some((a.get(0)?, a.get(1)?));
+    fn set_flapping(&mut self, args: &Args<'_>) -> Result<(), ArgumentError> {
+        args.exactly(2)?;
+        self.flapping = Some((args.get(0)?, args.get(1)?));
         self.receiver = Receiver::Data;
         Ok(())
     }
 
-    fn set_state_changes_only(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
-        let intervals: Vec<Duration> = a.rest(0)?;
+    fn set_state_changes_only(&mut self, args: &Args<'_>) -> Result<(), ArgumentError> {
+        let intervals: Vec<Duration> = args.rest(0)?;
         // As in Kapacitor, more than one interval counts as none. A call without one keeps that of an earlier call.
         self.state_changes_only = Some(match intervals[..] {
             [interval] => interval.0,
@@ -260,9 +260,9 @@ impl Alert {
         Ok(())
     }
 
-    fn add_inhibitor(&mut self, a: &Args<'_>) -> Result<(), ArgumentError> {
-        let category: String = a.get(0)?;
-        let tags = a.rest::<String>(1)?.into_iter().map(Name::from).collect();
+    fn add_inhibitor(&mut self, args: &Args<'_>) -> Result<(), ArgumentError> {
+        let category: String = args.get(0)?;
+        let tags = args.rest::<String>(1)?.into_iter().map(Name::from).collect();
         self.inhibits.push(InhibitRule { category: category.into(), tags });
         self.receiver = Receiver::Data;
         Ok(())
@@ -301,21 +301,21 @@ impl Alert {
 
 impl Definition for Alert {
     fn own_properties(&self, kinds: &[InlineKind]) -> Vec<String> {
-        let open = self.handlers.last().filter(|_| self.receiver == Receiver::Handler);
+        let open = if self.receiver == Receiver::Handler { self.handlers.last() } else { None };
         let methods = kinds.iter().map(|kind| kind.method.name);
         open.into_iter().flat_map(ScriptHandler::properties).chain(methods).map(str::to_owned).collect()
     }
 
     /// The properties of the open handler come first: `.opsGenie().teams('a')` does not open a `teams` handler.
-    fn set_own(&mut self, kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, ArgumentError> {
+    fn set_own(&mut self, kinds: &[InlineKind], args: &Args<'_>) -> Result<bool, ArgumentError> {
         if self.receiver == Receiver::Handler
             && let Some(open) = self.handlers.last_mut()
-            && open.set(a)?
+            && open.set(args)?
         {
             return Ok(true);
         }
 
-        let Some(handler) = ScriptHandler::open(kinds, a)? else { return Ok(false) };
+        let Some(handler) = ScriptHandler::open(kinds, args)? else { return Ok(false) };
         self.handlers.push(handler);
         self.receiver = Receiver::Handler;
         Ok(true)

@@ -53,16 +53,16 @@ pub struct Autoscale {
 
 /// Lists the properties of one of the nodes, and those that all have.
 macro_rules! all_properties {
-    ($($name:literal => |$d:ident, $a:ident| $body:expr,)*) => {
+    ($($name:literal => |$node:ident, $args:ident| $body:expr,)*) => {
         $crate::properties!($crate::nodes::autoscale::Autoscale {
-            $($name => |$d, $a| $body,)*
-            "cluster" => |d, a| d.resource.cluster = a.set()?,
-            "currentField" => |d, a| d.current_field = a.set()?,
-            "max" => |d, a| d.max = a.set()?,
-            "min" => |d, a| d.min = a.set()?,
-            "replicas" => |d, a| d.replicas = Some(a.set()?),
-            "increaseCooldown" => |d, a| d.increase_cooldown = a.set()?,
-            "decreaseCooldown" => |d, a| d.decrease_cooldown = a.set()?,
+            $($name => |$node, $args| $body,)*
+            "cluster" => |node, args| node.resource.cluster = args.set()?,
+            "currentField" => |node, args| node.current_field = args.set()?,
+            "max" => |node, args| node.max = args.set()?,
+            "min" => |node, args| node.min = args.set()?,
+            "replicas" => |node, args| node.replicas = Some(args.set()?),
+            "increaseCooldown" => |node, args| node.increase_cooldown = args.set()?,
+            "decreaseCooldown" => |node, args| node.decrease_cooldown = args.set()?,
         })
     };
 }

@@ -21,14 +21,14 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Barrier::default()))
     },
     properties: properties!(Barrier {
-        "idle" => |d, a| d.idle = a.set::<Duration>()?.0,
-        "period" => |d, a| d.period = a.set::<Duration>()?.0,
-        "delete" => |d, a| d.delete = a.set()?,
+        "idle" => |node, args| node.idle = args.set::<Duration>()?.0,
+        "period" => |node, args| node.period = args.set::<Duration>()?.0,
+        "delete" => |node, args| node.delete = args.set()?,
     }),
     counters: &[],
 };

@@ -19,7 +19,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a: &Args<'_>| Ok(Box::new(ChangeDetect { fields: a.rest(0)? })),
+    create: |args: &Args<'_>| Ok(Box::new(ChangeDetect { fields: args.rest(0)? })),
     properties: &[],
     counters: &[],
 };

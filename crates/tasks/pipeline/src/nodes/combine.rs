@@ -36,9 +36,9 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| {
+    create: |args| {
         Ok(Box::new(Combine {
-            lambdas: a.rest(0)?,
+            lambdas: args.rest(0)?,
             names: Vec::new(),
             delimiter: ".".into(),
             tolerance: 0,
@@ -46,10 +46,10 @@ pub static KIND: Kind = Kind {
         }))
     },
     properties: properties!(Combine {
-        "as" => |d, a| d.names = a.rest(0)?,
-        "delimiter" => |d, a| d.delimiter = a.set()?,
-        "tolerance" => |d, a| d.tolerance = a.set::<Duration>()?.0,
-        "max" => |d, a| d.max = a.set()?,
+        "as" => |node, args| node.names = args.rest(0)?,
+        "delimiter" => |node, args| node.delimiter = args.set()?,
+        "tolerance" => |node, args| node.tolerance = args.set::<Duration>()?.0,
+        "max" => |node, args| node.max = args.set()?,
     }),
     counters: &[],
 };

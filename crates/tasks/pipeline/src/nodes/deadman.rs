@@ -19,7 +19,7 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| Ok(Box::new(Deadman::from_args(a)?)),
+    create: |args| Ok(Box::new(Deadman::from_args(args)?)),
     properties: &[],
     counters: &[],
 };
@@ -77,9 +77,13 @@ pub struct Deadman {
 pub type Setting = (&'static str, Vec<Value>);
 
 impl Deadman {
-    fn from_args(a: &Args<'_>) -> Result<Deadman, crate::args::ArgumentError> {
-        a.between(2, usize::MAX)?;
-        Ok(Deadman { threshold: a.get(0)?, interval: a.get::<Duration>(1)?.0, conditions: a.rest(2)? })
+    fn from_args(args: &Args<'_>) -> Result<Deadman, crate::args::ArgumentError> {
+        args.between(2, usize::MAX)?;
+        Ok(Deadman {
+            threshold: args.get(0)?,
+            interval: args.get::<Duration>(1)?.0,
+            conditions: args.rest(2)?,
+        })
     }
 
     /// Arguments of the `stats` node.

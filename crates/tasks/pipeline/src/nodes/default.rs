@@ -22,18 +22,18 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Defaults::default()))
     },
     properties: properties!(Defaults {
-        "field" => |d, a| {
-            a.exactly(2)?;
-            d.fields.insert(a.get(0)?, a.values[1].clone())
+        "field" => |node, args| {
+            args.exactly(2)?;
+            node.fields.insert(args.get(0)?, args.values[1].clone())
         },
-        "tag" => |d, a| {
-            a.exactly(2)?;
-            d.tags.insert(a.get(0)?, a.get(1)?)
+        "tag" => |node, args| {
+            args.exactly(2)?;
+            node.tags.insert(args.get(0)?, args.get(1)?)
         },
     }),
     counters: &["fields_defaulted", "tags_defaulted"],

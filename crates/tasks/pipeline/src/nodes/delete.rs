@@ -19,13 +19,13 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Delete::default()))
     },
     properties: properties!(Delete {
-        "field" => |d, a| add(&mut d.fields, a.one()?),
-        "tag" => |d, a| add(&mut d.tags, a.one()?),
+        "field" => |node, args| add(&mut node.fields, args.one()?),
+        "tag" => |node, args| add(&mut node.tags, args.one()?),
     }),
     counters: &["fields_deleted", "tags_deleted"],
 };

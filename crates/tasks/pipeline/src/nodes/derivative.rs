@@ -19,14 +19,14 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| {
-        let field: String = a.one()?;
+    create: |args| {
+        let field: String = args.one()?;
         Ok(Box::new(Derivative { as_: field.clone(), field, unit: 1_000_000_000, non_negative: false }))
     },
     properties: properties!(Derivative {
-        "as" => |d, a| d.as_ = a.set()?,
-        "unit" => |d, a| d.unit = a.set::<Duration>()?.0,
-        "nonNegative" => |d, a| d.non_negative = a.flag()?,
+        "as" => |node, args| node.as_ = args.set()?,
+        "unit" => |node, args| node.unit = args.set::<Duration>()?.0,
+        "nonNegative" => |node, args| node.non_negative = args.flag()?,
     }),
     counters: &[],
 };

@@ -12,14 +12,14 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Autoscale::on(Platform::Ec2)))
     },
     properties: all_properties! {
-        "groupName" => |d, a| d.resource.name = a.set()?,
-        "groupNameTag" => |d, a| d.name_tag = a.set()?,
-        "outputGroupNameTag" => |d, a| d.resource_tag = a.set()?,
+        "groupName" => |node, args| node.resource.name = args.set()?,
+        "groupNameTag" => |node, args| node.name_tag = args.set()?,
+        "outputGroupNameTag" => |node, args| node.resource_tag = args.set()?,
     },
     counters: COUNTERS,
 };

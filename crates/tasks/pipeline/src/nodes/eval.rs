@@ -19,11 +19,11 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a: &Args<'_>| Ok(Box::new(Eval { lambdas: a.rest(0)?, ..Eval::default() })),
+    create: |args: &Args<'_>| Ok(Box::new(Eval { lambdas: args.rest(0)?, ..Eval::default() })),
     properties: properties!(Eval {
-        "as" => |d, a| d.names = a.rest(0)?,
-        "tags" => |d, a| d.tags = a.rest(0)?,
-        "keep" => |d, a| d.keep = Some(a.rest(0)?),
+        "as" => |node, args| node.names = args.rest(0)?,
+        "tags" => |node, args| node.tags = args.rest(0)?,
+        "keep" => |node, args| node.keep = Some(args.rest(0)?),
     }),
     counters: &[],
 };
@@ -230,7 +230,7 @@ impl Operator {
         let mut column = Column::default();
         for row in 0..rows.len() {
             cx.expect_bytes(0);
-            let tag = rows.tags.get(row, cx.series).get(name).filter(|_| read);
+            let tag = if read { rows.tags.get(row, cx.series).get(name) } else { None };
             column.push_option(tag.map(Value::str));
         }
         column

@@ -28,17 +28,17 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Flatten { delimiter: ".".into(), ..Flatten::default() }))
     },
     properties: properties!(Flatten {
-        "on" => |d, a| d.on = a.rest(0)?,
-        "delimiter" => |d, a| d.delimiter = a.set()?,
-        "tolerance" => |d, a| d.tolerance = a.set::<Duration>()?.0,
-        "dropOriginalFieldName" => |d, a| {
-            let given: Vec<bool> = a.rest(0)?;
-            d.drop_name = if let [drop] = *given { drop } else { true };
+        "on" => |node, args| node.on = args.rest(0)?,
+        "delimiter" => |node, args| node.delimiter = args.set()?,
+        "tolerance" => |node, args| node.tolerance = args.set::<Duration>()?.0,
+        "dropOriginalFieldName" => |node, args| {
+            let given: Vec<bool> = args.rest(0)?;
+            node.drop_name = if let [drop] = *given { drop } else { true };
         },
     }),
     counters: &[],
@@ -330,7 +330,9 @@ impl BatchOperator {
         let mut flush = |cx: &mut Cx<'_>, set: &mut Set, forced: bool| {
             let any = set.write(Some(&mut rows), &mut builder);
             report(cx, set, &self.naming);
-            if let Some(time) = set.time.filter(|_| any || forced) {
+            if let Some(time) = set.time
+                && (any || forced)
+            {
                 builder.end_row();
                 times.push(time);
             }

@@ -29,20 +29,20 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(From::default()))
     },
     properties: properties!(From {
-        "database" => |d, a| d.database = a.set()?,
-        "retentionPolicy" => |d, a| d.retention_policy = a.set()?,
-        "measurement" => |d, a| d.measurement = a.set()?,
-        "where" => |d, a| d.add_filter(a.one()?),
-        "groupBy" => |d, a| d.set_dimensions(a)?,
-        "groupByMeasurement" => |d, a| d.by.by_name = a.flag()?,
-        "truncate" => |d, a| d.truncate = a.set::<crate::args::Duration>()?.0,
-        "round" => |d, a| d.round = a.set::<crate::args::Duration>()?.0,
-        "groupTTL" => |d, a| d.group_ttl = Some(a.set::<crate::args::Duration>()?.0),
+        "database" => |node, args| node.database = args.set()?,
+        "retentionPolicy" => |node, args| node.retention_policy = args.set()?,
+        "measurement" => |node, args| node.measurement = args.set()?,
+        "where" => |node, args| node.add_filter(args.one()?),
+        "groupBy" => |node, args| node.set_dimensions(args)?,
+        "groupByMeasurement" => |node, args| node.by.by_name = args.flag()?,
+        "truncate" => |node, args| node.truncate = args.set::<crate::args::Duration>()?.0,
+        "round" => |node, args| node.round = args.set::<crate::args::Duration>()?.0,
+        "groupTTL" => |node, args| node.group_ttl = Some(args.set::<crate::args::Duration>()?.0),
     }),
     counters: &[],
 };
@@ -97,7 +97,7 @@ impl From {
             db: text(&self.database),
             rp: text(&self.retention_policy),
             measurement: text(&self.measurement),
-            filter_key: self.filter.as_deref().filter(|_| filter.is_some()).map(canonical),
+            filter_key: if filter.is_some() { self.filter.as_deref().map(canonical) } else { None },
             filter,
         })
     }

@@ -27,10 +27,10 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a: &Args<'_>| Ok(Box::new(Regroup { by: dimensions(a)? })),
+    create: |args: &Args<'_>| Ok(Box::new(Regroup { by: dimensions(args)? })),
     properties: properties!(Regroup {
-        "byMeasurement" => |d, a| d.by.by_name = a.flag()?,
-        "exclude" => |d, a| d.exclude(a.rest(0)?),
+        "byMeasurement" => |node, args| node.by.by_name = args.flag()?,
+        "exclude" => |node, args| node.exclude(args.rest(0)?),
     }),
     counters: &[],
 };

@@ -19,7 +19,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(HttpOut { endpoint: a.one()? })),
+    create: |args| Ok(Box::new(HttpOut { endpoint: args.one()? })),
     properties: &[],
     counters: &[],
 };

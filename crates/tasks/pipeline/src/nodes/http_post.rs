@@ -28,16 +28,16 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(HttpPost { urls: a.rest(0)?, ..HttpPost::default() })),
+    create: |args| Ok(Box::new(HttpPost { urls: args.rest(0)?, ..HttpPost::default() })),
     properties: properties!(HttpPost {
-        "endpoint" => |d, a| d.endpoints.push(a.one()?),
-        "header" => |d, a| {
-            a.exactly(2)?;
-            d.headers.insert(a.get(0)?, a.get(1)?)
+        "endpoint" => |node, args| node.endpoints.push(args.one()?),
+        "header" => |node, args| {
+            args.exactly(2)?;
+            node.headers.insert(args.get(0)?, args.get(1)?)
         },
-        "codeField" => |d, a| d.code_field = a.set()?,
-        "captureResponse" => |d, a| d.capture = a.flag()?,
-        "timeout" => |d, a| d.timeout = a.set::<Duration>()?.0,
+        "codeField" => |node, args| node.code_field = args.set()?,
+        "captureResponse" => |node, args| node.capture = args.flag()?,
+        "timeout" => |node, args| node.timeout = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };

@@ -19,13 +19,13 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| {
-        a.between(1, usize::MAX)?;
-        Ok(Box::new(Increase { fields: a.rest(0)?, per: None, is_enabled: true }))
+    create: |args| {
+        args.between(1, usize::MAX)?;
+        Ok(Box::new(Increase { fields: args.rest(0)?, per: None, is_enabled: true }))
     },
     properties: properties!(Increase {
-        "per" => |d, a| d.per = Some(a.set::<Duration>()?.0),
-        "when" => |d, a| d.is_enabled = a.set()?,
+        "per" => |node, args| node.per = Some(args.set::<Duration>()?.0),
+        "when" => |node, args| node.is_enabled = args.set()?,
     }),
     counters: &[],
 };

@@ -25,24 +25,24 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(InfluxDbOut::default()))
     },
     properties: properties!(InfluxDbOut {
-        "cluster" => |d, a| d.cluster = a.set()?,
-        "database" => |d, a| d.database = a.set()?,
-        "retentionPolicy" => |d, a| d.retention_policy = a.set()?,
-        "measurement" => |d, a| d.measurement = a.set()?,
-        "writeConsistency" => |d, a| d.consistency = a.set()?,
-        "precision" => |d, a| d.precision = a.set()?,
-        "buffer" => |d, a| d.buffer = a.set()?,
-        "flushInterval" => |d, a| d.flush_interval = a.set::<Duration>()?.0,
-        "tag" => |d, a| {
-            a.exactly(2)?;
-            d.tags.insert(a.get(0)?, a.get(1)?)
+        "cluster" => |node, args| node.cluster = args.set()?,
+        "database" => |node, args| node.database = args.set()?,
+        "retentionPolicy" => |node, args| node.retention_policy = args.set()?,
+        "measurement" => |node, args| node.measurement = args.set()?,
+        "writeConsistency" => |node, args| node.consistency = args.set()?,
+        "precision" => |node, args| node.precision = args.set()?,
+        "buffer" => |node, args| node.buffer = args.set()?,
+        "flushInterval" => |node, args| node.flush_interval = args.set::<Duration>()?.0,
+        "tag" => |node, args| {
+            args.exactly(2)?;
+            node.tags.insert(args.get(0)?, args.get(1)?)
         },
-        "create" => |d, a| d.create = a.flag()?,
+        "create" => |node, args| node.create = args.flag()?,
     }),
     counters: &["points_written", "write_errors"],
 };

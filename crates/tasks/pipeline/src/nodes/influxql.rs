@@ -58,8 +58,8 @@ pub(super) struct FusableFunction<'a> {
 }
 
 const PROPERTIES: &[Property] = properties!(InfluxQl {
-    "as" => |d, a| d.as_ = a.set()?,
-    "usePointTimes" => |d, a| d.point_times = a.flag()?,
+    "as" => |node, args| node.as_ = args.set()?,
+    "usePointTimes" => |node, args| node.point_times = args.flag()?,
 });
 
 /// `stem` is the name of the node and of its result.
@@ -87,39 +87,41 @@ const STREAM: Option<EdgeKind> = Some(EdgeKind::Stream);
 const BATCH: Option<EdgeKind> = Some(EdgeKind::Batch);
 
 static KINDS: [Kind; 21] = [
-    kind("count", "count", STREAM, |a| of_field(a, "count", Method::Fold(Fold::Count))),
-    kind("distinct", "distinct", BATCH, |a| of_field(a, "distinct", Method::Distinct)),
-    kind("mean", "mean", STREAM, |a| of_field(a, "mean", Method::Fold(Fold::Mean))),
-    kind("median", "median", STREAM, |a| of_field(a, "median", Method::Median)),
-    kind("mode", "mode", STREAM, |a| of_field(a, "mode", Method::Mode)),
-    kind("spread", "spread", STREAM, |a| of_field(a, "spread", Method::Fold(Fold::Spread))),
-    kind("sum", "sum", STREAM, |a| of_field(a, "sum", Method::Fold(Fold::Sum))),
-    kind("first", "first", STREAM, |a| of_field(a, "first", Method::First)),
-    kind("last", "last", STREAM, |a| of_field(a, "last", Method::Last)),
-    kind("min", "min", STREAM, |a| of_field(a, "min", Method::Min)),
-    kind("max", "max", STREAM, |a| of_field(a, "max", Method::Max)),
-    kind("percentile", "percentile", STREAM, |a| {
-        a.exactly(2)?;
-        Ok(definition("percentile", a.get(0)?, Method::Percentile(a.get(1)?)))
+    kind("count", "count", STREAM, |args| of_field(args, "count", Method::Fold(Fold::Count))),
+    kind("distinct", "distinct", BATCH, |args| of_field(args, "distinct", Method::Distinct)),
+    kind("mean", "mean", STREAM, |args| of_field(args, "mean", Method::Fold(Fold::Mean))),
+    kind("median", "median", STREAM, |args| of_field(args, "median", Method::Median)),
+    kind("mode", "mode", STREAM, |args| of_field(args, "mode", Method::Mode)),
+    kind("spread", "spread", STREAM, |args| of_field(args, "spread", Method::Fold(Fold::Spread))),
+    kind("sum", "sum", STREAM, |args| of_field(args, "sum", Method::Fold(Fold::Sum))),
+    kind("first", "first", STREAM, |args| of_field(args, "first", Method::First)),
+    kind("last", "last", STREAM, |args| of_field(args, "last", Method::Last)),
+    kind("min", "min", STREAM, |args| of_field(args, "min", Method::Min)),
+    kind("max", "max", STREAM, |args| of_field(args, "max", Method::Max)),
+    kind("percentile", "percentile", STREAM, |args| {
+        args.exactly(2)?;
+        Ok(definition("percentile", args.get(0)?, Method::Percentile(args.get(1)?)))
     }),
-    kind("top", "top", BATCH, |a| best(a, "top", Method::Top)),
-    kind("bottom", "bottom", BATCH, |a| best(a, "bottom", Method::Bottom)),
-    kind("stddev", "stddev", STREAM, |a| of_field(a, "stddev", Method::Stddev)),
-    kind("elapsed", "elapsed", None, |a| {
-        a.exactly(2)?;
-        let field = a.get(0)?;
-        let unit = a.get::<Duration>(1)?.0;
+    kind("top", "top", BATCH, |args| best(args, "top", Method::Top)),
+    kind("bottom", "bottom", BATCH, |args| best(args, "bottom", Method::Bottom)),
+    kind("stddev", "stddev", STREAM, |args| of_field(args, "stddev", Method::Stddev)),
+    kind("elapsed", "elapsed", None, |args| {
+        args.exactly(2)?;
+        let field = args.get(0)?;
+        let unit = args.get::<Duration>(1)?.0;
         Ok(definition("elapsed", field, Method::Elapsed(unit)))
     }),
-    kind("difference", "difference", None, |a| of_field(a, "difference", Method::Difference)),
-    kind("movingAverage", "movingAverage", None, |a| {
-        a.exactly(2)?;
-        Ok(definition("movingAverage", a.get(0)?, Method::MovingAverage(a.get(1)?)))
+    kind("difference", "difference", None, |args| of_field(args, "difference", Method::Difference)),
+    kind("movingAverage", "movingAverage", None, |args| {
+        args.exactly(2)?;
+        Ok(definition("movingAverage", args.get(0)?, Method::MovingAverage(args.get(1)?)))
     }),
-    kind("cumulativeSum", "cumulativeSum", None, |a| of_field(a, "cumulativeSum", Method::CumulativeSum)),
-    kind("holtWinters", "holtWinters", BATCH, |a| forecast(a, false)),
+    kind("cumulativeSum", "cumulativeSum", None, |args| {
+        of_field(args, "cumulativeSum", Method::CumulativeSum)
+    }),
+    kind("holtWinters", "holtWinters", BATCH, |args| forecast(args, false)),
     // Kapacitor calls both variants, and the result of both, `holtWinters`.
-    kind("holtWintersWithFit", "holtWinters", BATCH, |a| forecast(a, true)),
+    kind("holtWintersWithFit", "holtWinters", BATCH, |args| forecast(args, true)),
 ];
 
 fn definition(name: &'static str, field: String, method: Method) -> Box<dyn Definition> {
@@ -127,29 +129,33 @@ fn definition(name: &'static str, field: String, method: Method) -> Box<dyn Defi
     Box::new(InfluxQl { function: Function { name, field, method }, as_: name.into(), point_times })
 }
 
-fn of_field(a: &Args<'_>, name: &'static str, method: Method) -> Result<Box<dyn Definition>, ArgumentError> {
-    Ok(definition(name, a.one()?, method))
+fn of_field(
+    args: &Args<'_>,
+    name: &'static str,
+    method: Method,
+) -> Result<Box<dyn Definition>, ArgumentError> {
+    Ok(definition(name, args.one()?, method))
 }
 
 fn best(
-    a: &Args<'_>,
+    args: &Args<'_>,
     name: &'static str,
     method: fn(i64) -> Method,
 ) -> Result<Box<dyn Definition>, ArgumentError> {
-    a.between(2, usize::MAX)?;
-    let n = a.get(0)?;
-    let field = a.get(1)?;
+    args.between(2, usize::MAX)?;
+    let n = args.get(0)?;
+    let field = args.get(1)?;
     // As in Kapacitor, further fields and tags are accepted but add nothing to the result.
-    a.rest::<String>(2)?;
+    args.rest::<String>(2)?;
     Ok(definition(name, field, method(n)))
 }
 
-fn forecast(a: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, ArgumentError> {
-    a.exactly(4)?;
-    let field = a.get(0)?;
-    let horizon = a.get(1)?;
-    let season = a.get(2)?;
-    let interval = a.get::<Duration>(3)?.0;
+fn forecast(args: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, ArgumentError> {
+    args.exactly(4)?;
+    let field = args.get(0)?;
+    let horizon = args.get(1)?;
+    let season = args.get(2)?;
+    let interval = args.get::<Duration>(3)?.0;
     let method = Method::HoltWinters(HoltWinters { horizon, season, interval, with_fit });
     Ok(definition("holtWinters", field, method))
 }

@@ -38,19 +38,19 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: true,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Join { delimiter: ".".into(), idle_timeout: IDLE_TIMEOUT, ..Join::default() }))
     },
     properties: properties!(Join {
-        "as" => |d, a| d.names = a.rest(0)?,
-        "on" => |d, a| d.on = a.rest(0)?,
-        "delimiter" => |d, a| d.delimiter = a.set()?,
-        "streamName" => |d, a| d.stream_name = a.set()?,
-        "tolerance" => |d, a| d.tolerance = a.set::<Duration>()?.0,
-        "fill" => |d, a| d.set_fill(a)?,
-        "deleteAll" => |d, a| d.delete_all = a.set()?,
-        "idleTimeout" => |d, a| d.idle_timeout = a.set::<Duration>()?.0,
+        "as" => |node, args| node.names = args.rest(0)?,
+        "on" => |node, args| node.on = args.rest(0)?,
+        "delimiter" => |node, args| node.delimiter = args.set()?,
+        "streamName" => |node, args| node.stream_name = args.set()?,
+        "tolerance" => |node, args| node.tolerance = args.set::<Duration>()?.0,
+        "fill" => |node, args| node.set_fill(args)?,
+        "deleteAll" => |node, args| node.delete_all = args.set()?,
+        "idleTimeout" => |node, args| node.idle_timeout = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };
@@ -247,8 +247,8 @@ impl Rules {
     /// parent.
     fn spaces(&self, cx: &Cx<'_>, has_input: impl Fn(usize) -> bool) -> Vec<Option<usize>> {
         let space = |source: usize| {
-            let by = self.elsewhere[source].as_ref().filter(|_| has_input(source))?;
-            Some(cx.space_of(by))
+            let by = self.elsewhere[source].as_ref()?;
+            if has_input(source) { Some(cx.space_of(by)) } else { None }
         };
         (0..self.sources()).map(space).collect()
     }
@@ -290,7 +290,9 @@ impl Rules {
             return None;
         }
 
-        if let Some(name) = self.stream_name.as_ref().filter(|_| self.by_name) {
+        if let Some(name) = self.stream_name.as_ref()
+            && self.by_name
+        {
             for mark in &mut marks {
                 let (Mark::Barrier { group, .. } | Mark::Delete { group }) = mark;
                 let key = cx.spaces[cx.space_out].get(*group);

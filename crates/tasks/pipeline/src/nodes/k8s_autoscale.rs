@@ -12,8 +12,8 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         let mut node = Autoscale {
             namespace_tag: "namespace".into(),
             kind_tag: "kind".into(),
@@ -24,13 +24,13 @@ pub static KIND: Kind = Kind {
         Ok(Box::new(node))
     },
     properties: all_properties! {
-        "namespace" => |d, a| d.resource.namespace = a.set()?,
-        "kind" => |d, a| d.resource.kind = a.set()?,
-        "resourceName" => |d, a| d.resource.name = a.set()?,
-        "resourceNameTag" => |d, a| d.name_tag = a.set()?,
-        "namespaceTag" => |d, a| d.namespace_tag = a.set()?,
-        "kindTag" => |d, a| d.kind_tag = a.set()?,
-        "resourceTag" => |d, a| d.resource_tag = a.set()?,
+        "namespace" => |node, args| node.resource.namespace = args.set()?,
+        "kind" => |node, args| node.resource.kind = args.set()?,
+        "resourceName" => |node, args| node.resource.name = args.set()?,
+        "resourceNameTag" => |node, args| node.name_tag = args.set()?,
+        "namespaceTag" => |node, args| node.namespace_tag = args.set()?,
+        "kindTag" => |node, args| node.kind_tag = args.set()?,
+        "resourceTag" => |node, args| node.resource_tag = args.set()?,
     },
     counters: COUNTERS,
 };

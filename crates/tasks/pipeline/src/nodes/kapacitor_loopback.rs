@@ -20,17 +20,17 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Loopback::default()))
     },
     properties: properties!(Loopback {
-        "database" => |d, a| d.database = a.set()?,
-        "retentionPolicy" => |d, a| d.retention_policy = a.set()?,
-        "measurement" => |d, a| d.measurement = a.set()?,
-        "tag" => |d, a| {
-            a.exactly(2)?;
-            d.tags.insert(a.get(0)?, a.get(1)?)
+        "database" => |node, args| node.database = args.set()?,
+        "retentionPolicy" => |node, args| node.retention_policy = args.set()?,
+        "measurement" => |node, args| node.measurement = args.set()?,
+        "tag" => |node, args| {
+            args.exactly(2)?;
+            node.tags.insert(args.get(0)?, args.get(1)?)
         },
     }),
     counters: &["points_written"],

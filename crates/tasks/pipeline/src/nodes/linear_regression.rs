@@ -20,15 +20,17 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(Regression { field: a.one()?, unit: 1_000_000_000, ..Regression::default() })),
+    create: |args| {
+        Ok(Box::new(Regression { field: args.one()?, unit: 1_000_000_000, ..Regression::default() }))
+    },
     properties: properties!(Regression {
-        "period" => |d, a| d.period = a.set::<Duration>()?.0,
-        "every" => |d, a| d.every = a.set::<Duration>()?.0,
-        "unit" => |d, a| d.unit = a.set::<Duration>()?.0,
-        "sustained" => |d, a| d.is_sustained = a.flag()?,
-        "forecast" => |d, a| d.horizon = Some(a.set::<Duration>()?.0),
-        "risesTo" => |d, a| d.threshold = Some((a.set()?, 1.0)),
-        "fallsTo" => |d, a| d.threshold = Some((a.set()?, -1.0)),
+        "period" => |node, args| node.period = args.set::<Duration>()?.0,
+        "every" => |node, args| node.every = args.set::<Duration>()?.0,
+        "unit" => |node, args| node.unit = args.set::<Duration>()?.0,
+        "sustained" => |node, args| node.is_sustained = args.flag()?,
+        "forecast" => |node, args| node.horizon = Some(args.set::<Duration>()?.0),
+        "risesTo" => |node, args| node.threshold = Some((args.set()?, 1.0)),
+        "fallsTo" => |node, args| node.threshold = Some((args.set()?, -1.0)),
     }),
     counters: &[],
 };

@@ -17,13 +17,13 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Log { level: "INFO".into(), prefix: String::new() }))
     },
     properties: properties!(Log {
-        "level" => |d, a| d.level = a.set()?,
-        "prefix" => |d, a| d.prefix = a.set()?,
+        "level" => |node, args| node.level = args.set()?,
+        "prefix" => |node, args| node.prefix = args.set()?,
     }),
     counters: &[],
 };

@@ -24,17 +24,17 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(3)?;
+    create: |args| {
+        args.exactly(3)?;
         Ok(Box::new(MarkDuplicates {
-            identity: a.get(0)?,
-            name: a.get(1)?,
-            field: a.get(2)?,
+            identity: args.get(0)?,
+            name: args.get(1)?,
+            field: args.get(2)?,
             condition: None,
         }))
     },
     properties: properties!(MarkDuplicates {
-        "among" => |d, a| d.condition = Some(a.set()?),
+        "among" => |node, args| node.condition = Some(args.set()?),
     }),
     counters: &[],
 };

@@ -29,19 +29,19 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Batch),
     joins: false,
     grouped: false,
-    create: |a| Ok(Box::new(Query { text: a.one()?, ..Query::default() })),
+    create: |args| Ok(Box::new(Query { text: args.one()?, ..Query::default() })),
     properties: properties!(Query {
-        "period" => |d, a| d.period = a.set::<Duration>()?.0,
-        "every" => |d, a| d.timing.every = a.set::<Duration>()?.0,
-        "align" => |d, a| d.timing.align = a.flag()?,
-        "cron" => |d, a| d.timing.cron = a.set()?,
-        "offset" => |d, a| d.timing.offset = a.set::<Duration>()?.0,
-        "catchUp" => |d, a| d.timing.catch_up = a.flag()?,
-        "alignGroup" => |d, a| d.align_group = a.flag()?,
-        "groupBy" => |d, a| d.grouping = grouping(a)?,
-        "groupByMeasurement" => |d, a| d.by_name = a.flag()?,
-        "fill" => |d, a| d.fill = Some(fill(a)?),
-        "cluster" => |d, a| d.cluster = a.set()?,
+        "period" => |node, args| node.period = args.set::<Duration>()?.0,
+        "every" => |node, args| node.timing.every = args.set::<Duration>()?.0,
+        "align" => |node, args| node.timing.align = args.flag()?,
+        "cron" => |node, args| node.timing.cron = args.set()?,
+        "offset" => |node, args| node.timing.offset = args.set::<Duration>()?.0,
+        "catchUp" => |node, args| node.timing.catch_up = args.flag()?,
+        "alignGroup" => |node, args| node.align_group = args.flag()?,
+        "groupBy" => |node, args| node.grouping = grouping(args)?,
+        "groupByMeasurement" => |node, args| node.by_name = args.flag()?,
+        "fill" => |node, args| node.fill = Some(fill(args)?),
+        "cluster" => |node, args| node.cluster = args.set()?,
     }),
     counters: runs::COUNTERS,
 };
@@ -228,6 +228,6 @@ impl QueryTemplate for Influxql {
     }
 
     fn batch_time(&self, stop: Time, last: Option<Time>) -> Time {
-        last.filter(|_| self.by_time).unwrap_or(stop)
+        if self.by_time { last.unwrap_or(stop) } else { stop }
     }
 }

@@ -20,7 +20,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(rate(a)?)),
+    create: |args| Ok(Box::new(rate(args)?)),
     properties: &[],
     counters: &[],
 };

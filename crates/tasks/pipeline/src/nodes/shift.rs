@@ -19,7 +19,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| Ok(Box::new(Shift { by: a.one::<Duration>()?.0 })),
+    create: |args| Ok(Box::new(Shift { by: args.one::<Duration>()?.0 })),
     properties: &[],
     counters: &[],
 };

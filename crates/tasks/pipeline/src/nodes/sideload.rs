@@ -38,20 +38,20 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: false,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(SideloadDefinition::default()))
     },
     properties: properties!(SideloadDefinition {
-        "source" => |d, a| d.source = a.set()?,
-        "order" => |d, a| d.order = a.rest(0)?,
-        "field" => |d, a| {
-            a.exactly(2)?;
-            d.fields.insert(a.get(0)?, a.values[1].clone())
+        "source" => |node, args| node.source = args.set()?,
+        "order" => |node, args| node.order = args.rest(0)?,
+        "field" => |node, args| {
+            args.exactly(2)?;
+            node.fields.insert(args.get(0)?, args.values[1].clone())
         },
-        "tag" => |d, a| {
-            a.exactly(2)?;
-            d.tags.insert(a.get(0)?, a.get(1)?)
+        "tag" => |node, args| {
+            args.exactly(2)?;
+            node.tags.insert(args.get(0)?, args.get(1)?)
         },
     }),
     counters: &[],

@@ -19,9 +19,9 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(StateCount { state: a.one()?, as_: "state_count".into() })),
+    create: |args| Ok(Box::new(StateCount { state: args.one()?, as_: "state_count".into() })),
     properties: properties!(StateCount {
-        "as" => |d, a| d.as_ = a.set()?,
+        "as" => |node, args| node.as_ = args.set()?,
     }),
     counters: &[],
 };

@@ -19,12 +19,12 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| {
-        Ok(Box::new(StateDuration { state: a.one()?, as_: "state_duration".into(), unit: 1_000_000_000 }))
+    create: |args| {
+        Ok(Box::new(StateDuration { state: args.one()?, as_: "state_duration".into(), unit: 1_000_000_000 }))
     },
     properties: properties!(StateDuration {
-        "as" => |d, a| d.as_ = a.set()?,
-        "unit" => |d, a| d.unit = a.set::<Duration>()?.0,
+        "as" => |node, args| node.as_ = args.set()?,
+        "unit" => |node, args| node.unit = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };

@@ -28,10 +28,10 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| Ok(Box::new(Stats { interval: a.one::<Duration>()?.0, align: false, isolation: None })),
+    create: |args| Ok(Box::new(Stats { interval: args.one::<Duration>()?.0, align: false, isolation: None })),
     properties: properties!(Stats {
-        "align" => |d, a| d.align = a.flag()?,
-        "interval" => |d, a| d.interval = a.set::<Duration>()?.0,
+        "align" => |node, args| node.align = args.flag()?,
+        "interval" => |node, args| node.interval = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };

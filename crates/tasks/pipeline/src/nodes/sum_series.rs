@@ -21,7 +21,7 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(SumSeries { field: a.one()? })),
+    create: |args| Ok(Box::new(SumSeries { field: args.one()? })),
     properties: &[],
     counters: &[],
 };

@@ -12,14 +12,14 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Autoscale::on(Platform::Swarm)))
     },
     properties: all_properties! {
-        "serviceName" => |d, a| d.resource.name = a.set()?,
-        "serviceNameTag" => |d, a| d.name_tag = a.set()?,
-        "outputServiceNameTag" => |d, a| d.resource_tag = a.set()?,
+        "serviceName" => |node, args| node.resource.name = args.set()?,
+        "serviceNameTag" => |node, args| node.name_tag = args.set()?,
+        "outputServiceNameTag" => |node, args| node.resource_tag = args.set()?,
     },
     counters: COUNTERS,
 };

@@ -27,7 +27,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Err(a.refuse("a user-defined function is called by its own name")),
+    create: |args| Err(args.refuse("a user-defined function is called by its own name")),
     properties: &[],
     counters: &[],
 };
@@ -89,20 +89,21 @@ impl Definition for Udf {
         self.info.options.keys().cloned().collect()
     }
 
-    fn set_own(&mut self, _kinds: &[InlineKind], a: &Args<'_>) -> Result<bool, ArgumentError> {
-        let Some((name, types)) = self.info.options.iter().find(|(name, _)| same_name(a.name, name)) else {
+    fn set_own(&mut self, _kinds: &[InlineKind], args: &Args<'_>) -> Result<bool, ArgumentError> {
+        let Some((name, types)) = self.info.options.iter().find(|(name, _)| same_name(args.name, name))
+        else {
             return Ok(false);
         };
-        let values: Option<Vec<Value>> = a.values.iter().map(value).collect();
+        let values: Option<Vec<Value>> = args.values.iter().map(value).collect();
         let has_expected_types =
             values.as_ref().is_some_and(|values| values.iter().map(Value::kind).eq(types.iter().copied()));
 
         let Some(values) = values.filter(|_| has_expected_types) else {
             let wanted: Vec<&str> = types.iter().map(|kind| written(*kind)).collect();
-            let got: Vec<&str> = a.values.iter().map(tick::Value::go_type).collect();
+            let got: Vec<&str> = args.values.iter().map(tick::Value::go_type).collect();
             let list =
                 |types: Vec<&str>| if types.is_empty() { "nothing".to_owned() } else { types.join(", ") };
-            return Err(a.refuse(format!("the option takes {}, and got {}", list(wanted), list(got))));
+            return Err(args.refuse(format!("the option takes {}, and got {}", list(wanted), list(got))));
         };
         self.options.push((name.clone(), values));
         Ok(true)

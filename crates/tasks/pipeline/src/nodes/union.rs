@@ -37,13 +37,13 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: true,
     grouped: false,
-    create: |a: &Args<'_>| {
-        a.exactly(0)?;
+    create: |args: &Args<'_>| {
+        args.exactly(0)?;
         Ok(Box::new(Union { idle_timeout: super::join::IDLE_TIMEOUT, ..Union::default() }))
     },
     properties: properties!(Union {
-        "rename" => |d, a| d.rename = a.set()?,
-        "idleTimeout" => |d, a| d.idle_timeout = a.set::<Duration>()?.0,
+        "rename" => |node, args| node.rename = args.set()?,
+        "idleTimeout" => |node, args| node.idle_timeout = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };

@@ -15,7 +15,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |a| Ok(Box::new(Where { filter: a.one()? })),
+    create: |args| Ok(Box::new(Where { filter: args.one()? })),
     properties: &[],
     counters: &[],
 };

@@ -31,18 +31,18 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Batch),
     joins: false,
     grouped: true,
-    create: |a| {
-        a.exactly(0)?;
+    create: |args| {
+        args.exactly(0)?;
         Ok(Box::new(Window::default()))
     },
     properties: properties!(Window {
-        "period" => |d, a| d.period = a.set::<Duration>()?.0,
-        "every" => |d, a| d.every = a.set::<Duration>()?.0,
-        "align" => |d, a| d.align = a.flag()?,
-        "fillPeriod" => |d, a| d.fill_period = a.flag()?,
-        "periodCount" => |d, a| d.period_count = a.set()?,
-        "everyCount" => |d, a| d.every_count = a.set()?,
-        "lateness" => |d, a| d.lateness = a.set::<Duration>()?.0,
+        "period" => |node, args| node.period = args.set::<Duration>()?.0,
+        "every" => |node, args| node.every = args.set::<Duration>()?.0,
+        "align" => |node, args| node.align = args.flag()?,
+        "fillPeriod" => |node, args| node.fill_period = args.flag()?,
+        "periodCount" => |node, args| node.period_count = args.set()?,
+        "everyCount" => |node, args| node.every_count = args.set()?,
+        "lateness" => |node, args| node.lateness = args.set::<Duration>()?.0,
     }),
     counters: &[],
 };

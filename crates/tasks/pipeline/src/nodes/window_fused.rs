@@ -179,7 +179,7 @@ impl FusedState {
         let latched = KINDS[(self.kind_and_unused >> 30) as usize + 1];
         UnusablePoints {
             points: u64::from(self.kind_and_unused & UNUSED),
-            expected: latched.filter(|_| first & LATCHED > 0),
+            expected: if first & LATCHED > 0 { latched } else { None },
             got: KINDS.get((first & !LATCHED) as usize).copied().flatten(),
         }
     }

@@ -92,7 +92,7 @@ impl Shard {
             env: &env,
             identity,
             effects,
-            stopwatch: self.stopwatch.filter(|_| self.entries.is_multiple_of(TIMED_EVERY)),
+            stopwatch: if self.entries.is_multiple_of(TIMED_EVERY) { self.stopwatch } else { None },
             touches: true,
             allowance,
             points: crate::memory::Points::default(),

@@ -30,7 +30,10 @@ fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
     }
 
     let summary = |node: usize| {
-        let operator = task.operators[node].as_ref().filter(|_| leads_to_alert[node])?;
+        if !leads_to_alert[node] {
+            return None;
+        }
+        let operator = task.operators[node].as_ref()?;
         if is_alert(node) {
             return Some(Box::new(Summary::Alert(Records::new(budget.clone()))));
         }
@@ -91,7 +94,9 @@ impl Shard {
 
 impl RunningTask {
     pub(super) fn allocate_summaries(&mut self) {
-        if let Some(budget) = self.budget.as_ref().filter(|_| self.has_summaries) {
+        if let Some(budget) = self.budget.as_ref()
+            && self.has_summaries
+        {
             self.summaries = of_nodes(&self.task, budget);
         }
     }

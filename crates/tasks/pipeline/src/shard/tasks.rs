@@ -83,11 +83,13 @@ impl RunningTask {
         let task = self.task.clone();
         task.source_stats.collected.add(messages);
         task.source_stats.emitted.add(messages);
-        for &tap in task.graph.nodes[0].taps.iter().filter(|_| points > 0) {
-            let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
-            let group = spaces[self.spaces[tap].0].intern(ungrouped);
-            if let Some(states) = &mut self.states[tap] {
-                crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
+        if points > 0 {
+            for &tap in &task.graph.nodes[0].taps {
+                let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
+                let group = spaces[self.spaces[tap].0].intern(ungrouped);
+                if let Some(states) = &mut self.states[tap] {
+                    crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
+                }
             }
         }
     }

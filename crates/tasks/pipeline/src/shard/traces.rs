@@ -45,7 +45,8 @@ impl RunningTask {
             if let (Some(Some(traces)), Some(Some(states))) =
                 (self.traces.get_mut(node), self.states.get(node))
             {
-                traces.load(group, postcard::from_bytes(value).ok().filter(|_| states.is_used(group)));
+                let trace = if states.is_used(group) { postcard::from_bytes(value).ok() } else { None };
+                traces.load(group, trace);
             }
             Ok(())
         })

@@ -377,7 +377,10 @@ impl Shard {
         let Some(at) = self.position(&response.task) else { return };
         let running = &self.tasks[at];
         let named = running.task.names.iter().position(|name| *name == response.node);
-        let Some(node) = named.filter(|_| running.failed.is_none()) else { return };
+        if running.failed.is_some() {
+            return;
+        }
+        let Some(node) = named else { return };
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         self.walk(at, Cause::Response(node, response), clock, &mut identity, effects);
         // A batch task gets all its points this way.

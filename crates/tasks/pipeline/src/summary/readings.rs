@@ -103,7 +103,9 @@ impl Readings {
         }
 
         let has_ended = |since: &Time| pending_since.is_none_or(|next| next > *since);
-        if let Some(since) = self.pending_since.filter(has_ended).filter(|_| level <= self.level) {
+        if let Some(since) = self.pending_since.filter(has_ended)
+            && level <= self.level
+        {
             // A gap starts the next period immediately, and was not part of this one.
             let mut before = self.activity.periods().skip(1).map(|period| period.end);
             let end = pending_since.and_then(|_| before.next()).filter(|end| (since..time).contains(end));

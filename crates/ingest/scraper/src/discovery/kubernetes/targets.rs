@@ -57,7 +57,8 @@ impl Meta {
 
     /// Adds the labels or annotations of an object.
     fn map(self, prefix: &str, map: Option<&RawValue>) -> Meta {
-        parse(map.filter(|_| self.detail >= Detail::Labels)).iter().fold(self, |meta, (name, value)| {
+        let map = if self.detail >= Detail::Labels { map } else { None };
+        parse(map).iter().fold(self, |meta, (name, value)| {
             meta.label(&format!("{prefix}_{name}"), value).label(&format!("{prefix}present_{name}"), "true")
         })
     }

@@ -32,7 +32,10 @@ pub(super) fn absent_tags(evidence: &Evidence<'_>) -> Vec<String> {
         }
 
         let others: Vec<&str> = known.iter().map(|tag| &***tag).filter(|tag| *tag != METRIC_NAME).collect();
-        let tag = absent.first().filter(|_| absent.len() == grouping.len() && !others.is_empty())?;
+        if absent.len() != grouping.len() || others.is_empty() {
+            return None;
+        }
+        let tag = absent.first()?;
         Some(format!(
             "{node} groups by {tag:?}, which no point has, so all series share one group; group by a tag that they have: {}",
             others.join(", ")
@@ -91,7 +94,10 @@ pub(super) fn shared_alerts(task: &Task) -> Vec<usize> {
 
 /// Describes a row that an alert node shows, if it is a conflict.
 pub(super) fn conflict(node: &str, row: &Row) -> Option<String> {
-    let values = row.values.first().filter(|_| &*row.name == CONFLICT)?;
+    if &*row.name != CONFLICT {
+        return None;
+    }
+    let values = row.values.first()?;
     let mut raising = Vec::new();
     let mut lowering = Vec::new();
     for (tag, value) in row.columns.iter().zip(values) {

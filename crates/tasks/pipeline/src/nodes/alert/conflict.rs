@@ -43,7 +43,10 @@ impl Conflict {
     /// A row with the tags of the raising series, and a column for each tag in which the other one differs. `None` if the
     /// conditions read such a tag: the script then means its series to have opposite levels.
     pub fn row(&self, is_read: impl Fn(&str) -> bool) -> Option<Row> {
-        let other = self.lowering.as_ref().filter(|_| self.rounds >= ROUNDS_MIN)?;
+        if self.rounds < ROUNDS_MIN {
+            return None;
+        }
+        let other = self.lowering.as_ref()?;
         let differing: Vec<_> =
             other.iter().filter(|(tag, value)| self.raising.get(tag) != Some(value)).collect();
         if differing.is_empty() || differing.iter().any(|(tag, _)| is_read(tag)) {

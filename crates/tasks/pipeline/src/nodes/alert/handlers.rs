@@ -43,9 +43,9 @@ pub(super) struct ScriptHandler {
 
 impl ScriptHandler {
     /// Returns `None` if no handler is opened by that name.
-    pub fn open(kinds: &[InlineKind], a: &Args<'_>) -> Result<Option<ScriptHandler>, ArgumentError> {
-        if let Some(kind) = kinds.iter().find(|kind| same_name(a.name, kind.method.name)) {
-            let opened = (kind.method.open)(a).map_err(|refused| kind.hint(refused))?;
+    pub fn open(kinds: &[InlineKind], args: &Args<'_>) -> Result<Option<ScriptHandler>, ArgumentError> {
+        if let Some(kind) = kinds.iter().find(|kind| same_name(args.name, kind.method.name)) {
+            let opened = (kind.method.open)(args).map_err(|refused| kind.hint(refused))?;
             let options = opened.into_iter().map(|(name, value)| (name.to_owned(), value));
             return Ok(Some(ScriptHandler { kind: kind.clone(), options: options.collect() }));
         }
@@ -57,12 +57,12 @@ impl ScriptHandler {
     }
 
     /// Sets a property. Returns false if the handler does not have it.
-    pub fn set(&mut self, a: &Args<'_>) -> Result<bool, ArgumentError> {
-        let Some(property) = self.kind.properties.iter().find(|property| same_name(a.name, property.name))
+    pub fn set(&mut self, args: &Args<'_>) -> Result<bool, ArgumentError> {
+        let Some(property) = self.kind.properties.iter().find(|property| same_name(args.name, property.name))
         else {
             return Ok(false);
         };
-        (property.set)(self.options.entry(property.option).or_insert(Value::Null), a)?;
+        (property.set)(self.options.entry(property.option).or_insert(Value::Null), args)?;
         Ok(true)
     }
 

@@ -99,7 +99,9 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
 
     for (group, memory) in old.iter() {
         new.get(group).timeline = memory.timeline;
-        if let Some(subject) = memory.subject().filter(|_| memory.level != Level::Ok) {
+        if let Some(subject) = memory.subject()
+            && memory.level != Level::Ok
+        {
             new.get(group).set_subject(subject.clone());
         }
         if let Some(clocks) = memory.clocks() {

@@ -245,8 +245,11 @@ impl Node for Operator {
         }
 
         if let Some(legacy) = legacy {
-            let known = last.filter(|_| level != Level::Ok).map(|time| (level, time));
-            departed_of(states).add(*legacy, known.filter(|_| !self.topics.is_empty()));
+            let known = match last {
+                Some(time) if level != Level::Ok && !self.topics.is_empty() => Some((level, time)),
+                _ => None,
+            };
+            departed_of(states).add(*legacy, known);
         }
     }
 }

@@ -126,7 +126,7 @@ impl Node for Operator {
         for (name, known) in resources {
             let memory = to.of(&TagSet::new([(&*self.node.name_tag, &*name)])).get(0);
             // An unanswered call may have changed the number.
-            let count = known.count.filter(|_| known.call.is_none());
+            let count = if known.call.is_none() { known.count } else { None };
             memory.resources.insert(name, ResourceState { call: None, count, ..known });
         }
     }

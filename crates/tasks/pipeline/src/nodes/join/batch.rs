@@ -193,7 +193,10 @@ impl MatchedRows {
             let mut picked: SmallVec<[Option<u32>; 2]> = SmallVec::from_elem(None, batches.len());
             let mut time: Option<Time> = None;
             for (source, batch) in batches.iter().enumerate() {
-                let Some(batch) = batch.as_ref().filter(|_| next[source] < len(source)) else { continue };
+                let Some(batch) = batch.as_ref() else { continue };
+                if next[source] >= len(source) {
+                    continue;
+                }
                 let at = next[source];
                 let t = rules.round(batch.times[at]);
                 let least = *time.get_or_insert(t);

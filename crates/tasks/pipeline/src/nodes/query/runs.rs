@@ -206,9 +206,9 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
         for series in part.series {
             cx.expect_bytes(series.bytes());
-            match run.series.last_mut().filter(|_| series.continues) {
-                Some(last) => last.append(series),
-                None => run.series.push(series),
+            match run.series.last_mut() {
+                Some(last) if series.continues => last.append(series),
+                _ => run.series.push(series),
             }
         }
 

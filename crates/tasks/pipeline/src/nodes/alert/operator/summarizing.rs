@@ -17,7 +17,7 @@ impl Operator {
         states: &mut States<Memory>,
         rows: &'r Rows,
     ) -> Columns<'r> {
-        let watched = self.watched.as_ref().filter(|_| cx.readings.is_some());
+        let watched = if cx.readings.is_some() { self.watched.as_ref() } else { None };
         watched
             .map(|watched| watched.columns(&Input::new(rows, cx.series, cx.env), rows, states))
             .unwrap_or_default()
