@@ -297,7 +297,7 @@ impl Engine {
     async fn task_stats(&self, tasks: &[String]) -> AllStats {
         let mut all = self.host.task_stats(tasks).await;
         let Responses { received, missing } = self.membership.call_all(&GetTaskStats(tasks.to_vec())).await;
-        for (_member, (of_member, _missing)) in received {
+        for (_member, (of_member, _ingress)) in received {
             for (id, stats) in of_member {
                 all.entry(id).or_default().add(&stats);
             }
