@@ -103,6 +103,9 @@ impl Delivery {
     /// `main:cpu:alert2/post0/5d1c0a7e9b3f2468-CRITICAL-1700000000000000000`. It depends on the content, not on the sender or the attempt, so
     /// retries and isolated members give the same change the same key. Characters that an HTTP header or an environment
     /// variable cannot hold are percent-encoded.
+    ///
+    /// A suffix distinguishes notifications of the same event: `-<variant>` if `variant` is not 0, or else `-<created>` if
+    /// the level is unchanged and the handler has a repeat interval.
     pub fn key(&self) -> String {
         let event = &self.event;
         let state = &self.event.state;
@@ -117,8 +120,11 @@ impl Delivery {
         let hash = xxhash_rust::xxh3::xxh3_64(identity.as_bytes());
 
         // The time of a planned group is that of its owner's clock, which another member would not reproduce.
-        let starts = self.group.iter().filter(|_| self.variant != 0).flat_map(|group| &group.alerts);
-        let time = starts.map(|(_, alert)| alert.starts).max().unwrap_or(state.time);
+        let latest_start = match &self.group {
+            Some(group) if self.variant != 0 => group.alerts.iter().map(|(_, alert)| alert.starts).max(),
+            _ => None,
+        };
+        let time = latest_start.unwrap_or(state.time);
         let _ = write!(key, "/{hash:016x}-{}-{time}", state.level.name());
         if self.variant != 0 {
             let _ = write!(key, "-{}", self.variant);

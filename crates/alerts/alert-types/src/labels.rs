@@ -122,7 +122,7 @@ impl Matcher {
         let test = if is_pattern {
             Test::Pattern(Pattern::compile(value, label == Label::Level).map_err(|error| wrong(&error))?)
         } else if label == Label::Level {
-            let level = Level::parse(value).filter(|_| !value.is_empty());
+            let level = if value.is_empty() { None } else { Level::parse(value) };
             let level = level.ok_or_else(|| wrong("the levels are OK, INFO, WARNING and CRITICAL"))?;
             Test::Equal(level.name().to_owned())
         } else {

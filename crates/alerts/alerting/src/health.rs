@@ -30,7 +30,7 @@ pub struct ReceiverHealth<'a> {
 
 impl<'a> ReceiverHealth<'a> {
     pub fn error(&self) -> Option<&'a str> {
-        self.retrying.or(self.loss.filter(|_| self.has_recent_loss))
+        if self.has_recent_loss { self.retrying.or(self.loss) } else { self.retrying }
     }
 }
 

@@ -285,7 +285,8 @@ impl Alert {
 
     /// The tags that a handler gets instead of the current ones.
     pub(crate) fn pinned_tags(&self, handler: &HandlerSpec) -> Option<&TagSet> {
-        self.first_tags.as_deref().filter(|_| pins_tags(handler))
+        let tags = self.first_tags.as_deref()?;
+        pins_tags(handler).then_some(tags)
     }
 
     /// Keeps the first tags of an incident that it continues.

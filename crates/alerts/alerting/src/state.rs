@@ -102,7 +102,9 @@ impl Alerting {
 
     /// The routing tree, if the alert is in it.
     pub fn tree_of(&self, topic: &str, alert: &Alert) -> Option<&Tree> {
-        self.tree.as_ref().filter(|_| alert.phase.routed.is_some() && self.is_routed(topic))
+        let tree = self.tree.as_ref()?;
+        let is_in_tree = alert.phase.routed.is_some() && self.is_routed(topic);
+        is_in_tree.then_some(tree)
     }
 
     pub(crate) fn is_routed(&self, topic: &str) -> bool {

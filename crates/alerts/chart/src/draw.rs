@@ -97,10 +97,12 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     let bottom = axes.values.start;
     let top = axes.values.end;
     let mut labels = String::new();
-    for tick in clock::ticks(axes.span(), i64::from(width / 90).max(1)).filter(|_| !is_image) {
-        let x = axes.x(tick.time());
-        plot.draw_series([PathElement::new([(x, bottom), (x, top)], GRID.0)]).ok()?;
-        labels += &tick.label(plot.backend_coord(&(x, bottom)));
+    if !is_image {
+        for tick in clock::ticks(axes.span(), i64::from(width / 90).max(1)) {
+            let x = axes.x(tick.time());
+            plot.draw_series([PathElement::new([(x, bottom), (x, top)], GRID.0)]).ok()?;
+            labels += &tick.label(plot.backend_coord(&(x, bottom)));
+        }
     }
 
     let ends = chart.changes.iter().skip(1).map(|next| axes.x(next.time)).chain([0.0]);
@@ -121,7 +123,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
         for part in line.parts() {
             let points: Vec<(f64, f64)> =
                 part.iter().map(|(time, value)| (axes.x(*time), drawable(*value))).collect();
-            let end = points.last().filter(|_| at < COLORS).copied();
+            let end = if at < COLORS { points.last().copied() } else { None };
             plot.draw_series(LineSeries::new(points, style)).ok()?;
             plot.draw_series(end.map(|end| Circle::new(end, 3, style.filled()))).ok()?;
         }

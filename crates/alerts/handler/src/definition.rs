@@ -68,7 +68,8 @@ fn resolve(parent: &mut Value, name: &str, reference: &Value, secrets: Secrets<'
     }
 
     let place = &mut parent[name];
-    let value = match entries.iter().next().filter(|_| entries.len() == 1) {
+    let only_entry = if entries.len() == 1 { entries.iter().next() } else { None };
+    let value = match only_entry {
         Some((source, Value::String(name))) if source == "env" => secrets.environment(name)?,
         Some((source, Value::String(path))) if source == "file" => secrets.file(path)?,
         _ => {

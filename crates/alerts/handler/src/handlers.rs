@@ -4,8 +4,15 @@
 //!
 //! 1. Declare its [`HandlerKind`] in a new file in `handlers/`, and list that in [`KINDS`].
 //! 2. For an HTTP service, describe the request with `Web`. For another protocol, implement [`ReceiverClient`].
-//! 3. If it has settings, add their section to `tables.rs` and `validate/notifications.rs` of the crate `config`.
-//! 4. Pin its payloads in `tools/upgrade/payloads/`, and regenerate the handler reference (`tests/manual.rs`).
+//! 3. If it has settings, declare their section in the crate `config`: in a file in `tables/`, in the list in `tables.rs`,
+//!    and in `tests/defaults.toml`.
+//! 4. If it uploads charts, list it in that crate's `CHART_HANDLERS` and in the description of `chart-handlers`.
+//! 5. If it writes to people and does not recognize a repeated alert, list it in `MESSAGES` of the crate `ide`.
+//! 6. Add it to `tests/services.rs` and to `cases/services.md` of the crate `api`. If it has links or charts, add it to
+//!    `tests/links.rs` or `tests/charts.rs`, and to `src/manual.rs`.
+//! 7. Pin its payloads in `tools/upgrade/payloads/`.
+//! 8. Regenerate the handler reference (`tests/manual.rs`) and `docs/reference/configuration.md`. Mention it in
+//!    `docs/compatibility.md` and `docs/manual/operate/runtime-overrides.md`.
 //!
 //! Queueing, retries and failover need no change. For the routing tree, see [`crate::receivers`].
 

@@ -110,7 +110,7 @@ pub async fn check(response: Response, show_body: bool) -> Result<(), DeliveryEr
         "unknown error, use .captureResponse() to capture the HTTP response".to_owned()
     };
     let error = rejected(status, "POST returned non 2xx status code", body);
-    Err(DeliveryError { retry_after: wait.filter(|_| error.retryable), ..error })
+    Err(DeliveryError { retry_after: if error.retryable { wait } else { None }, ..error })
 }
 
 /// A POST that is not a notification.

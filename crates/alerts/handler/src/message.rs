@@ -153,7 +153,8 @@ fn searched(event: &Event) -> MarkedText {
 
     // The summary of an aggregate lists the IDs of alerts whose data the event does not have.
     let list = [" firing (", " recovered ("].into_iter().filter_map(|word| message.find(word)).min();
-    if let Some(start) = list.filter(|_| !event.via.is_empty())
+    if !event.via.is_empty()
+        && let Some(start) = list
         && let Some(length) = message[start..].rfind(')')
     {
         is_value[start..=start + length].fill(true);

@@ -74,7 +74,8 @@ impl Tokens {
         };
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
 
-        let Some(token) = json["access_token"].as_str().filter(|_| status.is_success()) else {
+        let token = if status.is_success() { json["access_token"].as_str() } else { None };
+        let Some(token) = token else {
             // The body of a successful response may contain a token in another form.
             let why = match (status.is_success(), grant.secret.as_str()) {
                 (true, _) => "the response is not JSON with an access_token".to_owned(),

@@ -8,7 +8,10 @@
 //! 3. Make sure that `routing::secrets::is_secret` covers its secrets, so that the API hides them. If
 //!    `send_resolved` is false by default, list it in `WITHOUT_RECOVERIES` of that crate.
 //! 4. If a handler notifies the same service, share the message in `services/`.
-//! 5. Pin its payloads in `tools/upgrade/payloads/`.
+//! 5. Define its default templates in `templates/default.tmpl` of the crate `routing`.
+//! 6. List its keys in `tests/alertmanager_keys.yml`, and add it to the comparison in `cluster-tests/alertmanager/`.
+//! 7. Pin its payloads in `tools/upgrade/payloads/`.
+//! 8. Describe it in `docs/manual/notify/routing-tree-receivers.md`.
 //!
 //! Queueing, retries and failover need no change. For scripts and topics, see [`crate::handlers`].
 

@@ -48,7 +48,7 @@ impl Handlers {
         for kind in KINDS.iter().filter(|kind| !kind.section.is_empty()) {
             for element in sections.get(kind.section).into_iter().flatten() {
                 // Where there are several, the first option of the test names one.
-                let option = kind.test.first().filter(|_| !element.name.is_empty());
+                let option = if element.name.is_empty() { None } else { kind.test.first() };
                 let options = option.map(|(option, ..)| ((*option).to_owned(), json!(element.name)));
                 let test =
                     service_test::delivery(self.config(), kind.section, &options.into_iter().collect(), 0);

@@ -386,7 +386,7 @@ impl WebClient {
             Some(rejected(status, FAILED, error_message(&json, &body)))
         };
         let Some(mut error) = error else { return Ok(json) };
-        error.retry_after = wait.or_else(|| requested_wait(&json)).filter(|_| error.retryable);
+        error.retry_after = if error.retryable { wait.or_else(|| requested_wait(&json)) } else { None };
         (self.revise)(status.as_u16(), &json, &mut error);
         Err(error)
     }

@@ -163,7 +163,8 @@ pub fn noise(
         }
     }
 
-    let oldest = changes.last().filter(|_| changes.len() >= CHANGES_MAX).map(|(_, change)| change.time);
+    let oldest =
+        if changes.len() >= CHANGES_MAX { changes.last().map(|(_, change)| change.time) } else { None };
     let mut notes = Vec::new();
     if let Some(first) = truncated.first() {
         let others =

@@ -103,7 +103,9 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
     let view = view.ok_or(TaskError::NoTask)?;
 
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
-    if let Some(task) = view.running.as_deref().filter(|_| view.executing()) {
+    if view.executing()
+        && let Some(task) = view.running.as_deref()
+    {
         // A member that has not applied an edit yet may report another script's nodes.
         summary.groups.retain(|entry| {
             task.graph.nodes.get(entry.node).is_some_and(|node| node.downcast::<Alert>().is_some())
@@ -171,7 +173,11 @@ fn notes(case: &Case<'_>) -> Vec<String> {
 /// The stop if other series keep the group alive, while those in question do not enter the task.
 fn before_shared_group(case: &Case<'_>) -> Option<Step> {
     let is_shared = case.at >= case.since && case.is_complete && !case.ungrouped_tags().is_empty();
-    input::before_shared_group(case, case.group().filter(|_| is_shared)?.node)
+    if !is_shared {
+        return None;
+    }
+
+    input::before_shared_group(case, case.group()?.node)
 }
 
 /// Follows the group through each alert node that has it.
@@ -182,7 +188,9 @@ fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut 
 
     let count = case.summary.groups.len();
     for _ in 0..count.max(1) {
-        if let Some(group) = case.group().filter(|_| count > 1) {
+        if count > 1
+            && let Some(group) = case.group()
+        {
             let condition = condition::of_node(&case.task.graph.nodes[group.node]);
             why.steps.push(step(Stage::Task, None, format!("The alert with the condition {condition}:")));
         }

@@ -86,12 +86,16 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
 
     let failures = all.into_iter().filter_map(|((topic, handler), health)| {
         let has_dropped = dropped.is_active(&(topic.clone(), handler.clone()), window, now) == Some(true);
-        let loss =
-            health.loss.filter(|_| has_dropped).map(|why| format!("notifications were dropped: {why}"));
-        Some(((&**topic, &**handler), health.retrying.map(str::to_owned).or(loss)?))
+        let loss = if has_dropped {
+            health.loss.map(|why| format!("notifications were dropped: {why}"))
+        } else {
+            None
+        };
+        let why = health.retrying.map(str::to_owned).or(loss)?;
+        Some((&**topic, &**handler, why))
     });
 
-    let finding = |((topic, handler), why): ((&str, &str), String)| {
+    let finding = |(topic, handler, why): (&str, &str, String)| {
         let message = format!("handler {handler} of topic {topic} is failing: {why}");
         let advice =
             "check the receiver and the handler's settings; kapacitor alerts lists what was not delivered";

@@ -83,7 +83,11 @@ fn nanos(duration: std::time::Duration) -> i64 {
 /// Clients of InfluxDB send their password in the query. It must not reach the log.
 fn without_password(uri: &Uri) -> String {
     // The query of a sign-on has a one-time code.
-    let Some(query) = uri.query().filter(|_| uri.path() != auth::oidc::CALLBACK) else {
+    if uri.path() == auth::oidc::CALLBACK {
+        return without_query(uri);
+    }
+
+    let Some(query) = uri.query() else {
         return without_query(uri);
     };
 

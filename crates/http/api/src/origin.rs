@@ -37,7 +37,11 @@ impl Origins {
 
     /// The reason to refuse a request, if there is one. Only browsers send `Origin`.
     pub fn refuse(&self, method: &Method, headers: &HeaderMap) -> Option<String> {
-        let origin = headers.get(ORIGIN).filter(|_| !method.is_safe())?;
+        if method.is_safe() {
+            return None;
+        }
+
+        let origin = headers.get(ORIGIN)?;
         let by_proxy = || is_from_proxy(method, headers);
         if self.allow(origin) || self.is_own(origin, headers).unwrap_or_else(by_proxy) {
             return None;

@@ -26,7 +26,11 @@ impl Prefix {
     /// The URI without the prefix, if the proxy has left it there. The prefix `/kapacitor` is ambiguous, so a path that
     /// is already a route stays unchanged.
     pub(crate) fn removed(&self, uri: &Uri, is_route: impl Fn(&str) -> bool) -> Option<Uri> {
-        let rest = uri.path().strip_prefix(&self.0).filter(|_| !self.0.is_empty())?;
+        if self.0.is_empty() {
+            return None;
+        }
+
+        let rest = uri.path().strip_prefix(&self.0)?;
         if (!rest.is_empty() && !rest.starts_with('/')) || is_route(uri.path()) {
             return None;
         }

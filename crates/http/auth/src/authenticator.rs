@@ -60,7 +60,10 @@ impl Authenticator {
 
         let is_right =
             verified.map_err(|busy| AuthError::Throttled { retry_after_seconds: busy.retry_after })?;
-        user.filter(|_| is_right).ok_or_else(|| AuthError::unauthenticated("authorization failed"))
+        match user {
+            Some(user) if is_right => Ok(user),
+            _ => Err(AuthError::unauthenticated("authorization failed")),
+        }
     }
 
     /// The user of a JSON web token.

@@ -138,7 +138,7 @@ impl Passwords {
             password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, hash).unwrap_or(false)
         });
 
-        let right = user.filter(|_| is_right);
+        let right = if is_right { user } else { None };
         match right {
             Some(user) => {
                 let now = Instant::now();

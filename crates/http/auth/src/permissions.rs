@@ -77,7 +77,11 @@ fn narrow_permission(method: &Method, path: &str) -> Option<Permission> {
 
 /// The error has Kapacitor's text.
 pub fn check(user: &User, method: &Method, path: &str) -> Result<(), String> {
-    let Some(privilege) = privilege(method).filter(|_| !user.admin) else { return Ok(()) };
+    if user.admin {
+        return Ok(());
+    }
+
+    let Some(privilege) = privilege(method) else { return Ok(()) };
     let resource = resource(path);
     let has = |permission| user.permissions.contains(&permission);
     let allowed = match resource.split('/').nth(1).unwrap_or_default() {

@@ -81,7 +81,11 @@ impl Authenticator {
     pub fn renewed_token(&self, session: &Session) -> Option<String> {
         let until = self.idle_deadline(session.begun);
         let is_due = until - session.until >= nanos(self.settings.sessions.idle) / RENEWALS;
-        let key = self.engine.session_key().filter(|_| is_due)?;
+        if !is_due {
+            return None;
+        }
+
+        let key = self.engine.session_key()?;
         Some(Session { until, ..session.clone() }.token(&key))
     }
 

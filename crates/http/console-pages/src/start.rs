@@ -88,7 +88,7 @@ impl Start {
             let receiver = source::receiver(query, &self.receivers, &mut errors);
             rule.map(|rule| Rule { script: rule.script + &receiver, ..rule })
         });
-        (rule.filter(|_| errors.0.is_empty()), errors)
+        (if errors.0.is_empty() { rule } else { None }, errors)
     }
 }
 

@@ -204,7 +204,8 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         let engine = &call.server.engine;
         let task = engine.catalog().task(&call.param("task")).cloned();
         let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
-        return act::check(engine, Some(&vars).filter(|_| call.param("template").is_empty()), &text).await;
+        let is_task = call.param("template").is_empty();
+        return act::check(engine, is_task.then_some(&vars), &text).await;
     }
 
     if call.path == LOGOUT {

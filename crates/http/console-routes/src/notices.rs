@@ -16,7 +16,7 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let open = status.problems.iter().filter(|problem| !problem.is_informational);
 
     // Neither a trial nor another problem may hide the other.
-    let trial = own.engine.trial_problem().filter(|_| own.engine.deliverer.gate().is_closed());
+    let trial = if own.engine.deliverer.gate().is_closed() { own.engine.trial_problem() } else { None };
     let others = open.filter(|problem| Some(*problem) != trial.as_ref());
     let worst = others.min_by_key(|problem| problem.severity != Severity::Critical);
 

@@ -137,11 +137,11 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             title,
             thresholds: thresholds.filter_map(|(level, value)| Some((*level, value?.into()))).collect(),
             state: state(*of_group),
-            pending: readings
-                .pending_since
-                .filter(|_| !is_silent)
-                .map(|since| (now.saturating_sub(since).min(period), period)),
-            silent_since: last_point(&readings.activity, now).filter(|_| is_silent),
+            pending: match readings.pending_since {
+                Some(since) if !is_silent => Some((now.saturating_sub(since).min(period), period)),
+                _ => None,
+            },
+            silent_since: if is_silent { last_point(&readings.activity, now) } else { None },
             alert: alert.map(|(topic, alert)| (topic.to_string(), alert.state.id.clone())),
             hold: alert.and_then(hold).map(|hold| insight::names::hold(&hold)),
         }

@@ -203,7 +203,7 @@ async fn save(
         }
     };
 
-    let stored = stored.filter(|_| !is_expired);
+    let stored = if is_expired { None } else { stored };
     let zone = Some(submission.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
     let fields = submission.form.with("match", &lines).with("zone", zone);
     let fields = fields.with("version", &stored.map(version).unwrap_or_default());

@@ -97,8 +97,13 @@ pub async fn task(
     unsaved: Option<UnsavedEdit>,
 ) -> Result<Page, Reply> {
     let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
-    let groups =
-        async { rule::groups(server, request, view.running.as_deref().filter(|_| view.executing())?).await };
+    let groups = async {
+        if !view.executing() {
+            return None;
+        }
+
+        rule::groups(server, request, view.running.as_deref()?).await
+    };
     let ids = [id.to_owned()];
     let (trends, groups, diagnoses) =
         tokio::join!(server.engine.trends(&ids), groups, server.engine.diagnose(&view));
@@ -224,16 +229,16 @@ pub async fn node(server: &Arc<Server>, request: &PageRequest, id: &str, name: &
     };
     let near = thresholds_near(&running.graph, Some(at)).into_iter();
 
-    let history = match trial::period(request.query.get("data")).filter(|_| !request.is_cross_site) {
-        Some(past) => Some(history(server, request, id, name, past).await),
-        None => None,
+    let history = match trial::period(request.query.get("data")) {
+        Some(past) if !request.is_cross_site => Some(history(server, request, id, name, past).await),
+        _ => None,
     };
     let may_try = trial::may_try(server, request).is_ok();
 
     let shown = console_pages::node::Node {
         thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
         query: request.query.clone(),
-        periods: trial::periods().filter(|_| may_try).collect(),
+        periods: if may_try { trial::periods().collect() } else { Vec::new() },
         history,
         task: id.to_owned(),
         name: name.to_owned(),

@@ -42,7 +42,8 @@ pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
 
     // The server keeps the points that running tasks read.
     let has_past = kind != Some(TaskKind::Stream) || catalog.runs().next().is_some();
-    periods().filter(|_| has_past).chain(recordings.into_iter().map(of_recording)).collect()
+    let recorded = recordings.into_iter().map(of_recording);
+    if has_past { periods().chain(recorded).collect() } else { recorded.collect() }
 }
 
 /// The choices of recent data.

@@ -221,7 +221,10 @@ impl<'s> Run<'s> {
             clock: Clock::default(),
             zone: &self.zone,
             precision: Some(precision).filter(|precision| *precision != Precision::Nano),
-            measurement: selected.first().filter(|_| selected.len() == 1).map_or("", |name| name),
+            measurement: match selected.first() {
+                Some(name) if selected.len() == 1 => name,
+                _ => "",
+            },
             strings_are_tags: true,
         };
         let mut lines = table::points(text, columns, &defaults)?;

@@ -226,7 +226,8 @@ pub(crate) fn find(graph: &Graph, name: &str) -> Result<usize, String> {
     let nodes = 1..graph.nodes.len();
     let found = nodes.clone().find(|node| graph.name(*node) == name).or_else(|| {
         let mut of_kind = nodes.clone().filter(is_kind);
-        of_kind.next().filter(|_| of_kind.next().is_none())
+        let first = of_kind.next()?;
+        of_kind.next().is_none().then_some(first)
     });
     let names = || nodes.map(|node| graph.name(node)).collect::<Vec<_>>().join(", ");
     let node = found.ok_or_else(|| format!("no single node is called {name:?}; there are {}", names()))?;

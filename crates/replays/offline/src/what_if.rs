@@ -49,9 +49,9 @@ pub fn what_if(
         });
         let mut run = Run::new(prepared, &script.text, setup, sink)?;
 
-        match past.filter(|_| !prepared.task.queries.is_empty()) {
-            Some(past) => past.play_queries(&mut run)?,
-            None => {
+        match past {
+            Some(past) if !prepared.task.queries.is_empty() => past.play_queries(&mut run)?,
+            _ => {
                 for file in files {
                     let source = Source::open(file, &Columns::default()).map_err(Error::Data)?;
                     run.play(source, precision, 0, &mut |_, _| {})?;

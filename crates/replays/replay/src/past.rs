@@ -68,9 +68,9 @@ where
             Err(error) => error,
         };
 
-        match retries.next().filter(|_| error.is_temporary()) {
-            Some(wait) => tokio::time::sleep(wait).await,
-            None => return Err(error.to_string()),
+        match retries.next() {
+            Some(wait) if error.is_temporary() => tokio::time::sleep(wait).await,
+            _ => return Err(error.to_string()),
         }
     }
 }
@@ -89,9 +89,9 @@ async fn read(mut response: QueryResponse) -> Result<Result<Vec<Series>, String>
             return Ok(Err("the response from InfluxDB is too large for a recording: query a shorter time range, or fewer series or fields".to_owned()));
         }
 
-        match all.last_mut().filter(|_| series.continues) {
-            Some(last) => last.append(series),
-            None => all.push(series),
+        match all.last_mut() {
+            Some(last) if series.continues => last.append(series),
+            _ => all.push(series),
         }
     }
 

@@ -29,12 +29,14 @@ impl Alerting {
         };
 
         let before = |topic: &TopicDecision| {
-            own_change(&topic.topic)
-                .filter(|_| {
-                    topic.level_before == state.level
-                        && self.topics.with_id(&topic.topic, &state.id).len() > 1
-                })
-                .unwrap_or(topic.level_before)
+            if topic.level_before == state.level
+                && let Some(level) = own_change(&topic.topic)
+                && self.topics.with_id(&topic.topic, &state.id).len() > 1
+            {
+                level
+            } else {
+                topic.level_before
+            }
         };
         let changed = || topics.iter().filter(|topic| before(topic) != state.level);
 
@@ -71,8 +73,8 @@ impl Alerting {
 
     /// Notes that a handler got a level some time after it changed.
     pub(super) fn note_caught_up(&mut self, key: &GroupKey, level: Level) {
-        if let Some(receiver) =
-            self.log.receivers().get(&key.receiver).filter(|_| self.level_of(key) == level)
+        if let Some(receiver) = self.log.receivers().get(&key.receiver)
+            && self.level_of(key) == level
         {
             self.history.add_notified(&key.group, &receiver.topic, std::slice::from_ref(&receiver.handler));
         }

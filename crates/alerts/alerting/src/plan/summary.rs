@@ -19,7 +19,7 @@ pub(super) fn plan(
     let first = state.outbox.window_head(&lane).filter(|first| *first.event.state.id == *key.group)?;
     let due = match &subscription.handler.role {
         Role::Aggregate(role) if state.outbox.lanes.get(&lane)?.bytes <= SUMMARY_BYTES_MAX => {
-            let last = state.outbox.closed.get(&lane).filter(|_| role.wait.is_some());
+            let last = if role.wait.is_some() { state.outbox.closed.get(&lane) } else { None };
             let earliest = last.map_or(Time::MIN, |last| last.saturating_add(role.interval));
             first.created.saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
         }

@@ -19,7 +19,8 @@ impl Alerting {
         let lanes = self.outbox.lanes.iter().filter(|((topic, _), _)| owned(topic));
         let queued = lanes.flat_map(|(_, lane)| lane.pending.iter().take(IN_FLIGHT_MAX));
         for delivery in queued.filter_map(|id| self.outbox.delivery(*id)) {
-            if let Some(key) = self.key_of(&delivery).filter(|_| !alert_types::waits(&delivery.handler.kind))
+            if !alert_types::waits(&delivery.handler.kind)
+                && let Some(key) = self.key_of(&delivery)
             {
                 found
                     .entry(key)

@@ -65,7 +65,7 @@ pub(super) async fn observed_attempt(
     let may_fail_over = result
         .as_ref()
         .is_err_and(|error| error.retryable && error.retry_after.is_none() && error.reached.is_empty());
-    (result, unreachable.filter(|_| may_fail_over))
+    (result, if may_fail_over { unreachable } else { None })
 }
 
 /// Sends the notification, or the minimal one once the receiver has refused its content.
@@ -87,7 +87,7 @@ pub(super) async fn attempt(
 
     let result = send(&fallback::minimal(delivery), handler, retry).await;
     // If the minimal notification is refused too, report the original refusal.
-    result.map_err(|error| refusal.filter(|_| !error.retryable).unwrap_or(error))
+    result.map_err(|error| if error.retryable { error } else { refusal.unwrap_or(error) })
 }
 
 pub(super) async fn send(

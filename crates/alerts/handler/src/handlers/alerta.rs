@@ -121,7 +121,9 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
             });
 
             let mut attributes = if retry.is_plain() { Map::new() } else { attributes.render(&context)? };
-            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+            if !retry.is_plain()
+                && let Some(url) = links.page(delivery)
+            {
                 // Alerta shows attributes as HTML.
                 let href = Markup::Html.escape_value(&url, usize::MAX);
                 attributes.entry("moreInfo").or_insert(format!("<a href=\"{href}\">{LABEL}</a>").into());

@@ -68,7 +68,9 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 body["actions"] = buttons.into_iter().map(action).collect();
             }
 
-            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+            if !retry.is_plain()
+                && let Some(url) = links.page(delivery)
+            {
                 body["click"] = url.into();
             }
             Ok(Some(Request::json(&section.url, &body).bearer(&section.token).or_with_chart(upload)))

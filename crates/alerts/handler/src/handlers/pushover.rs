@@ -79,7 +79,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 notification.url.clear();
                 notification.url_title.clear();
                 notification.sound.clear();
-            } else if let Some((url, title)) = link.filter(|_| !has_url) {
+            } else if !has_url && let Some((url, title)) = link {
                 notification.url = url.to_owned();
                 notification.url_title = title.to_owned();
             }

@@ -81,7 +81,9 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
             let context = TemplateData::new(&delivery.event);
             let state = &delivery.event.state;
             let mut information = if retry.is_plain() { Map::new() } else { information.render(&context)? };
-            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+            if !retry.is_plain()
+                && let Some(url) = links.page(delivery)
+            {
                 information.entry(FIELD).or_insert(url.into());
             }
 

@@ -95,12 +95,14 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 ..Attachment::default()
             };
 
-            for (name, text) in delivery.event.annotations().filter(|_| !plain) {
-                let value = Some(Markup::Slack.escape_value(text, CHARS_MAX));
-                attachment.fields.push(Field { title: name.to_owned(), value, short: None });
+            if !plain {
+                for (name, text) in delivery.event.annotations() {
+                    let value = Some(Markup::Slack.escape_value(text, CHARS_MAX));
+                    attachment.fields.push(Field { title: name.to_owned(), value, short: None });
+                }
             }
 
-            if let Some(url) = links.page(delivery).filter(|_| !plain) {
+            if !plain && let Some(url) = links.page(delivery) {
                 attachment.title = Markup::Slack.escape_value(&state.id, TITLE_CHARS_MAX);
                 attachment.title_link = url;
             }
@@ -144,7 +146,7 @@ impl TemplateOption {
     }
 
     fn render(&self, context: &TemplateData<'_>, use_default: bool) -> Result<String, DeliveryError> {
-        let template = self.template.as_ref().filter(|_| !use_default);
+        let template = if use_default { None } else { self.template.as_ref() };
         let text = template.map(|template| template.render(context)).transpose()?.unwrap_or_default();
         Ok(if text.trim_matches(['#', '@', ':', ' ']).is_empty() { self.default.clone() } else { text })
     }

@@ -59,7 +59,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
         secrets: vec![url.clone()],
         request: Box::new(move |delivery, retry| {
             let message = messages.with_runbook(&delivery.event, retry);
-            let page = links.page(delivery).filter(|_| !retry.is_plain());
+            let page = if retry.is_plain() { None } else { links.page(delivery) };
             let title = title(delivery.event.state.level, &messages.id(&delivery.event));
             let state = &delivery.event.state;
 

@@ -112,7 +112,9 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 }
             }
 
-            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+            if !retry.is_plain()
+                && let Some(url) = links.page(delivery)
+            {
                 data[FIELD] = url.into();
             }
 

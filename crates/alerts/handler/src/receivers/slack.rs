@@ -128,10 +128,12 @@ impl MessageIds {
         let key = group.notification.key.clone();
         let is_open = !group.is_resolved();
         let posted = self.clone();
-        let earlier = self.0.lock().remove(&key).filter(|_| group.notification.occasion != Occasion::First);
+        let earlier = self.0.lock().remove(&key);
 
         let mut url = url.to_owned();
-        if let Some((channel, ts)) = earlier {
+        if group.notification.occasion != Occasion::First
+            && let Some((channel, ts)) = earlier
+        {
             message.channel = Some(channel);
             message.ts = ts;
             url = url.replace("/chat.postMessage", "/chat.update");

@@ -68,7 +68,7 @@ fn alerts_max(s: &Settings<'_>) -> usize {
 /// A templated URL is never sent as it is written, so its longer literal parts count too.
 fn secrets(url: &str) -> Vec<&str> {
     const SECRET_BYTES_MIN: usize = 8;
-    let target = url.splitn(4, '/').nth(3).filter(|_| url.contains("{{")).unwrap_or_default();
+    let target = if url.contains("{{") { url.splitn(4, '/').nth(3).unwrap_or_default() } else { "" };
     let literals = target.split("{{").map(|part| part.rsplit("}}").next().unwrap_or(part));
     let parts = literals
         .flat_map(|text| text.split(['/', '?', '&', '=']))

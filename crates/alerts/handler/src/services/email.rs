@@ -72,9 +72,9 @@ impl ReceiverClient for Email {
             let mail = (self.compose)(delivery, retry)?;
             let from = mail.sender()?;
             let to = mail.recipients()?;
-            let chart = match self.charts.as_ref().filter(|_| mail.html.is_some()) {
-                Some(charts) => charts.png(delivery, retry).await,
-                None => None,
+            let chart = match self.charts.as_ref() {
+                Some(charts) if mail.html.is_some() => charts.png(delivery, retry).await,
+                _ => None,
             };
             let send = async |chart: Option<Vec<u8>>| {
                 let message = |to| mail.message(&delivery.key(), &from, to, chart.as_deref());

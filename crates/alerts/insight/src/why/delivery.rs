@@ -7,7 +7,7 @@ use alerting::explain::{AlertExplanation, ReceiverExplanation};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};
 use api_types::{Stage, Step, Stop};
-use engine::summaries::{GroupSummary, period};
+use engine::summaries::period;
 use model::{Level, TagSet, Time};
 use std::collections::BTreeSet;
 
@@ -49,19 +49,32 @@ fn retried(receiver: &str, error: &str) -> Step {
     step(Stage::Delivery, Some(Stop::Refused), text)
 }
 
+/// Whether an alert with these tags is one that the case asks about. Several alerts may come from one group.
+fn matches_case(case: &Case<'_>, tags: &TagSet) -> bool {
+    let value = |name: &str| tags.get(name).unwrap_or_default();
+    let Some(summary) = case.group() else {
+        return case.matchers.iter().all(|(name, matcher)| matcher.matches_value(value(name)));
+    };
+
+    let is_of_group = summary.group.tags.iter().all(|(name, expected)| value(name) == expected);
+    let mut applicable = case.matchers.iter().filter(|(name, _)| tags.get(name).is_some());
+    is_of_group && applicable.all(|(name, matcher)| matcher.matches_value(value(name)))
+}
+
+/// The error of the delivery that is being retried, if there is one.
+fn pending_error<'r>(receiver: &'r ReceiverExplanation<'_>) -> Option<&'r str> {
+    let error: &str = &receiver.pending.as_ref()?.error;
+    if error.is_empty() { None } else { Some(error) }
+}
+
+fn push_unique(steps: &mut Vec<Step>, step: Step) {
+    if steps.iter().all(|other| other.text != step.text) {
+        steps.push(step);
+    }
+}
+
 impl<'a> Records<'a> {
     pub fn find(case: &'a Case<'a>, alerting: &'a Alerting, now: Time) -> Records<'a> {
-        // Several alerts may come from one group.
-        let is_own = |tags: &TagSet| {
-            let value = |name: &str| tags.get(name).unwrap_or_default();
-            let is_of_group =
-                |summary: &GroupSummary| summary.group.tags.iter().all(|(name, own)| value(name) == own);
-            let mut matchers =
-                case.matchers.iter().filter(|(name, _)| case.group().is_none() || tags.get(name).is_some());
-            case.group().is_none_or(is_of_group)
-                && matchers.all(|(name, matcher)| matcher.matches_value(value(name)))
-        };
-
         let node = case.group().map(|summary| &case.task.names[summary.node]);
         let nodes = case.task.alerts.iter().filter(|alert| node.is_none_or(|node| *alert.node == **node));
         let topics: Vec<&str> = nodes
@@ -73,13 +86,13 @@ impl<'a> Records<'a> {
             topics.iter().filter_map(|topic| alerting.topics.get(topic)).flat_map(|topic| topic.firing());
         let own = firing
             .map(|(_, alert)| alert)
-            .filter(|alert| alert.source.task == case.task.id && is_own(&alert.tags));
+            .filter(|alert| alert.source.task == case.task.id && matches_case(case, &alert.tags));
 
         let changes =
             alerting.history.iter().map(|(number, change)| (number, &**change)).filter(|(_, change)| {
                 change.task == case.task.id
                     && change.topics.iter().any(|topic| topics.contains(&&**topic))
-                    && is_own(&change.tags)
+                    && matches_case(case, &change.tags)
             });
 
         Records {
@@ -98,12 +111,17 @@ impl<'a> Records<'a> {
         }
 
         let mut seen = BTreeSet::new();
-        let earlier = self.changes.iter().filter(|(_, change)| change.time <= self.case.at);
-        let past = earlier
-            .filter(|(_, change)| seen.insert(&change.id))
-            .find(|(_, change)| change.level != Level::Ok);
-        let current = self.current.filter(|alert| alert.phase.event_time <= self.case.at);
-        past.map(|(number, change)| self.of_change(*number, change)).or(current.map(Firing::Current))
+        for &(number, change) in &self.changes {
+            if change.time > self.case.at {
+                continue;
+            }
+
+            let is_latest_of_alert = seen.insert(&change.id);
+            if is_latest_of_alert && change.level != Level::Ok {
+                return Some(self.of_change(number, change));
+            }
+        }
+        self.current.filter(|alert| alert.phase.event_time <= self.case.at).map(Firing::Current)
     }
 
     /// The firing that began closest to the time in question, in the period around it.
@@ -122,11 +140,12 @@ impl<'a> Records<'a> {
     /// The receivers' logs know more than the history, unless the alert was held at first.
     fn of_change(&self, number: u64, change: &'a Change) -> Firing<'a> {
         let is_current =
-            |alert: &&Alert| *alert.state.id == *change.id && alert.phase.event_time == change.time;
+            |alert: &Alert| *alert.state.id == *change.id && alert.phase.event_time == change.time;
         let was_held = change.inhibited || !change.silence.is_empty();
-        self.current
-            .filter(|alert| !was_held && is_current(alert))
-            .map_or(Firing::Past(number, change), Firing::Current)
+        match self.current {
+            Some(alert) if !was_held && is_current(alert) => Firing::Current(alert),
+            _ => Firing::Past(number, change),
+        }
     }
 
     /// When the alert was next resolved.
@@ -175,15 +194,15 @@ impl<'a> Records<'a> {
             let mut receivers = explained.iter().flat_map(|explanation| &explanation.receivers);
             let receiver =
                 receivers.find(|receiver| (&receiver.topic, &receiver.handler.spec.id) == (topic, handler));
-            let unserved = receiver.filter(|receiver| receiver.sent.is_none_or(|sent| sent.at < change.time));
-            let pending = unserved
-                .and_then(|receiver| receiver.pending.as_ref())
-                .filter(|pending| !pending.error.is_empty());
-            let when = if was_held { " later" } else { "" };
-            steps.push(match pending {
-                Some(pending) => retried(&name, &pending.error),
-                None => step(Stage::Delivery, None, format!("It was sent{when} to {name}.")),
-            });
+            if let Some(receiver) = receiver
+                && receiver.sent.is_none_or(|sent| sent.at < change.time)
+                && let Some(error) = pending_error(receiver)
+            {
+                steps.push(retried(&name, error));
+            } else {
+                let when = if was_held { " later" } else { "" };
+                steps.push(step(Stage::Delivery, None, format!("It was sent{when} to {name}.")));
+            }
             steps.extend(receiver.and_then(|receiver| self.summary_step(receiver)));
         }
 
@@ -213,13 +232,14 @@ impl<'a> Records<'a> {
                 .filter(|receiver| !matches!(receiver.handler.role, Role::Route | Role::Publish(_)));
 
             for receiver in receivers {
-                let is_wanted = receiver.reason != Reason::Unwanted;
-                has_receiver |= is_wanted;
-                let summary = self.summary_step(receiver).filter(|_| is_wanted);
-                for step in [self.receiver_step(topic, receiver)].into_iter().chain(summary) {
-                    if steps.iter().all(|other| other.text != step.text) {
-                        steps.push(step);
-                    }
+                push_unique(&mut steps, self.receiver_step(topic, receiver));
+                if receiver.reason == Reason::Unwanted {
+                    continue;
+                }
+
+                has_receiver = true;
+                if let Some(summary) = self.summary_step(receiver) {
+                    push_unique(&mut steps, summary);
                 }
             }
         }
@@ -233,7 +253,9 @@ impl<'a> Records<'a> {
             _ => None,
         });
 
-        if let Some(id) = silence.filter(|_| steps.iter().all(|step| step.stop.is_none())) {
+        if steps.iter().all(|step| step.stop.is_none())
+            && let Some(id) = silence
+        {
             steps.push(Step { stop: None, ..self.silenced(id, "Further notifications are held") });
         }
 
@@ -266,30 +288,34 @@ impl<'a> Records<'a> {
     fn summary_step(&self, receiver: &ReceiverExplanation<'_>) -> Option<Step> {
         let Role::Aggregate(aggregate) = &receiver.handler.role else { return None };
         let topic = &aggregate.topic;
-        let health = self.alerting.health(self.now);
-        let mut own = health.iter().filter(|((name, _), _)| *name == topic);
-        let failing = own.find_map(|((_, handler), health)| Some((*handler, health.error()?)));
-
-        let (stop, rest) = match failing {
-            Some((handler, error)) => {
-                (Some(Stop::Refused), format!(", whose handler {handler} is failing: {error}"))
-            }
-            None if self.alerting.handlers(topic).is_empty() => {
-                (Some(Stop::NoReceiver), ", which has no handler.".to_owned())
-            }
-            None => (None, ".".to_owned()),
+        let summary = |stop: Option<Stop>, rest: &str| {
+            step(Stage::Delivery, stop, format!("Its summary goes to the topic {topic}{rest}"))
         };
-        Some(step(Stage::Delivery, stop, format!("Its summary goes to the topic {topic}{rest}")))
+
+        for ((handler_topic, handler), health) in self.alerting.health(self.now) {
+            if handler_topic == topic
+                && let Some(error) = health.error()
+            {
+                let rest = format!(", whose handler {handler} is failing: {error}");
+                return Some(summary(Some(Stop::Refused), &rest));
+            }
+        }
+
+        if self.alerting.handlers(topic).is_empty() {
+            return Some(summary(Some(Stop::NoReceiver), ", which has no handler."));
+        }
+        Some(summary(None, "."))
     }
 
     fn receiver_step(&self, topic: &AlertExplanation<'_>, receiver: &ReceiverExplanation<'_>) -> Step {
         let spec = &receiver.handler.spec;
         let alert = topic.alert;
         let name = names::receiver(self.alerting, &receiver.topic, &spec.id);
-        let stopped = |stop: Stop, text: String| step(Stage::Delivery, Some(stop), text);
 
-        let has_it = |sent: &alerting::log::LastDelivery| sent.level == alert.level() && !receiver.is_behind;
-        if let Some(sent) = receiver.sent.filter(has_it) {
+        if let Some(sent) = receiver.sent
+            && sent.level == alert.level()
+            && !receiver.is_behind
+        {
             return timed_step(Stage::Delivery, None, sent.at, |time| {
                 format!("It was delivered to {name} at {time}.")
             });
@@ -304,8 +330,8 @@ impl<'a> Records<'a> {
             return step(Stage::Delivery, None, format!("{name} accepts only {only}."));
         }
 
-        if let Some(pending) = receiver.pending.as_ref().filter(|pending| !pending.error.is_empty()) {
-            return retried(&name, &pending.error);
+        if let Some(error) = pending_error(receiver) {
+            return retried(&name, error);
         }
 
         let mut lost = self.alerting.lost(topic.topic, &alert.state.id);
@@ -313,34 +339,37 @@ impl<'a> Records<'a> {
             return self.lost(lost);
         }
 
-        match receiver.hold.as_ref().or(topic.hold.as_ref()) {
-            Some(Hold::Silenced(id)) => return self.silenced(id, "It is held"),
-            Some(hold) => {
-                let inhibiting = self
-                    .alerting
-                    .inhibiting_rule(topic.topic, alert)
-                    .filter(|(rule_hold, _)| rule_hold == hold);
-                let source = inhibiting.map(|(_, source)| format!(": {}", source.id)).unwrap_or_default();
-                return stopped(Stop::Held, format!("It is held, because {}{source}.", names::hold(hold)));
-            }
-            None => {}
+        if let Some(hold) = receiver.hold.as_ref().or(topic.hold.as_ref()) {
+            return self.held(topic, hold);
         }
 
         // An escalation is meant to wait.
-        let stop = Some(Stop::Queued).filter(|_| !matches!(receiver.handler.role, Role::Escalate(_)));
-        match (receiver.due.filter(|_| receiver.reason.is_change()), &receiver.pending) {
-            (Some(due), _) => {
-                timed_step(Stage::Delivery, stop, due, |time| format!("It is due for {name} at {time}."))
-            }
-            (None, Some(_)) => step(Stage::Delivery, stop, format!("It is in the queue of {name}.")),
-            (None, None) if self.was_passed(alert, receiver) => {
-                step(Stage::Delivery, None, format!("It was passed to {name}."))
-            }
-            (None, None) => stopped(
-                Stop::NoReceiver,
-                format!("{name} has not got it: a new handler gets only later events."),
-            ),
+        let is_escalation = matches!(receiver.handler.role, Role::Escalate(_));
+        let stop = if is_escalation { None } else { Some(Stop::Queued) };
+        if receiver.reason.is_change()
+            && let Some(due) = receiver.due
+        {
+            timed_step(Stage::Delivery, stop, due, |time| format!("It is due for {name} at {time}."))
+        } else if receiver.pending.is_some() {
+            step(Stage::Delivery, stop, format!("It is in the queue of {name}."))
+        } else if self.was_passed(alert, receiver) {
+            step(Stage::Delivery, None, format!("It was passed to {name}."))
+        } else {
+            let text = format!("{name} has not got it: a new handler gets only later events.");
+            step(Stage::Delivery, Some(Stop::NoReceiver), text)
         }
+    }
+
+    fn held(&self, topic: &AlertExplanation<'_>, hold: &Hold) -> Step {
+        if let Hold::Silenced(id) = hold {
+            return self.silenced(id, "It is held");
+        }
+
+        let source = match self.alerting.inhibiting_rule(topic.topic, topic.alert) {
+            Some((rule_hold, source)) if rule_hold == *hold => format!(": {}", source.id),
+            _ => String::new(),
+        };
+        step(Stage::Delivery, Some(Stop::Held), format!("It is held, because {}{source}.", names::hold(hold)))
     }
 
     /// For handlers that keep no record of what they have sent.

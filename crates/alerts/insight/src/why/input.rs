@@ -28,7 +28,11 @@ pub(super) fn before_shared_group(case: &Case<'_>, alert: usize) -> Option<Step>
     let above = case.task.graph.above(alert);
     let sources = || case.task.sources.iter().filter(|source| above.contains(&source.node));
     let is_stopped = sources().all(|source| !walk.emits[source.node]);
-    sources().next().filter(|_| is_stopped).map(|source| walk.stop_at_or_above(source.node))
+    if !is_stopped {
+        return None;
+    }
+
+    sources().next().map(|source| walk.stop_at_or_above(source.node))
 }
 
 /// Members exchange the errors of nodes as strings in their statistics, so the type is recovered here.

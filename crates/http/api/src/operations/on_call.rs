@@ -55,7 +55,7 @@ impl Actor {
         self.authorize(&Method::DELETE, &format!("{SILENCES}/{id}"))?;
         let exists = self.engine().catalog().silences().get(id).is_some();
         self.engine().end_silence(id, self.user.as_deref()).await?;
-        if let Some(user) = self.user.as_ref().filter(|_| exists) {
+        if exists && let Some(user) = self.user.as_ref() {
             tracing::info!(service = "audit", user = &*user.name, silence = id, "ended a silence");
         }
         Ok(())
@@ -171,7 +171,11 @@ impl Actor {
     }
 
     fn audit(&self, what: &str, alerts: &[SelectedAlert]) {
-        let Some(user) = self.user.as_ref().filter(|_| !alerts.is_empty()) else { return };
+        if alerts.is_empty() {
+            return;
+        }
+
+        let Some(user) = self.user.as_ref() else { return };
         let ids: BTreeSet<&str> = alerts.iter().map(|alert| &*alert.id).collect();
         let named = Vec::from_iter(ids.iter().copied().take(AUDITED_IDS_MAX)).join(", ");
         tracing::info!(service = "audit", user = &*user.name, count = ids.len(), alerts = named, "{what}");

@@ -107,7 +107,7 @@ fn show_hold(
 
 /// Why a receiver neither has the alert's level nor a pending notification of it.
 fn withheld(explained: &AlertExplanation<'_>, receiver: &ReceiverExplanation<'_>) -> Option<&'static str> {
-    let general = explained.hold.as_ref().filter(|_| explained.alert.is_firing());
+    let general = if explained.alert.is_firing() { explained.hold.as_ref() } else { None };
     match receiver.hold.as_ref().or(general) {
         _ if !receiver.is_behind => None,
         Some(Hold::Unconfirmed) => Some("rejoining"),

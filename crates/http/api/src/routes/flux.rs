@@ -102,7 +102,9 @@ fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
     };
     let mut links = json!({ "self": link(after) });
 
-    if let Some((last, _)) = found.last().filter(|_| found.len() >= limit) {
+    if found.len() >= limit
+        && let Some((last, _)) = found.last()
+    {
         links["next"] = json!(link(last.id));
     }
 

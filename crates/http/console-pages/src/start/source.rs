@@ -140,7 +140,7 @@ fn is_url(url: &str) -> bool {
     let place = authority.rsplit_once('@').map_or(authority, |(_, place)| place);
 
     // The colons in an IPv6 address do not introduce a port.
-    let port = place.rsplit_once(':').filter(|_| !place.ends_with(']'));
+    let port = if place.ends_with(']') { None } else { place.rsplit_once(':') };
     let (host, port) = port.map_or((place, Ok(0)), |(host, port)| (host, port.parse::<u16>()));
     ["http", "https"].contains(&scheme)
         && !host.is_empty()

@@ -66,8 +66,8 @@ fn all_declared(sort: Sort, kind: &HandlerKind) -> Vec<OptionField> {
             "Also sends the alerts that are already firing.",
         ),
     ];
-    let common = common.into_iter().filter(|_| kind.method.is_some());
-    kind.options.iter().map(OptionField::of_option).chain(common).collect()
+    let options = kind.options.iter().map(OptionField::of_option);
+    if kind.method.is_some() { options.chain(common).collect() } else { options.collect() }
 }
 
 pub fn show(server: &Server, request: &PageRequest, sort: Sort) -> Result<Page, Reply> {

@@ -74,7 +74,11 @@ pub fn show(
     refused: Option<(&Query, String)>,
 ) -> Result<Page, Reply> {
     let receiver = entry.view(server, request);
-    let form = Form::of(server, entry).filter(|_| receiver.may_change).ok_or_else(not_editable)?;
+    if !receiver.may_change {
+        return Err(not_editable());
+    }
+
+    let form = Form::of(server, entry).ok_or_else(not_editable)?;
     let (typed, why) = refused.unzip();
     let typed = typed.unwrap_or(&form.saved);
     let condition = matches!(entry.target, Target::Handler { .. }).then(|| add::condition(typed));

@@ -19,7 +19,7 @@ fn find(kind: &str) -> Option<(&'static HandlerKind, &'static Essentials)> {
 }
 
 fn configured(server: &Server, kind: &HandlerKind, essentials: &Essentials) -> Option<Service> {
-    services::of_kind(server, kind).filter(|_| essentials.sort == Sort::Service)
+    if essentials.sort == Sort::Service { services::of_kind(server, kind) } else { None }
 }
 
 /// The kinds that the user can add, each with its title.

@@ -156,7 +156,7 @@ impl Service {
 
     /// The option with which handlers and the test choose an element of a list.
     fn selector(&self) -> Option<&'static str> {
-        self.kind.test.first().map(|(option, ..)| *option).filter(|_| self.element_key.is_some())
+        if self.element_key.is_some() { self.kind.test.first().map(|(option, ..)| *option) } else { None }
     }
 
     pub fn serves(&self, spec: &HandlerSpec) -> bool {

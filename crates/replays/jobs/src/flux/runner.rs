@@ -227,7 +227,11 @@ fn next(
         return NextStep::Start(FluxRun::clone(run), Some((run.status, run.member)));
     }
 
-    let Some(due) = due.filter(|_| task.active) else { return NextStep::Nothing };
+    if !task.active {
+        return NextStep::Nothing;
+    }
+
+    let Some(due) = due else { return NextStep::Nothing };
     if due > now {
         return NextStep::At(due);
     }

@@ -278,7 +278,7 @@ impl Jobs {
             PreparedReplay { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
-        let failing = built.failing_node().filter(|_| matches!(plotted, PlotTarget::Alerts));
+        let failing = if matches!(plotted, PlotTarget::Alerts) { built.failing_node() } else { None };
 
         if let Some(why) = failing.and_then(|node| built.stats(node).failing_reason(&built.names[node])) {
             return Err(TaskError::Invalid(why));

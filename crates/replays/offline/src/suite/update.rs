@@ -180,10 +180,8 @@ fn whole(lists: &[List], depth: usize, start: Time) -> Vec<String> {
 
 /// Formats a fact as a list item, with the keys that the facts in `like` use.
 fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
-    let time = fact
-        .time
-        .map(|time| after(start, time))
-        .filter(|_| like.is_empty() || like.iter().any(|other| other.time.is_some()));
+    let shows_time = like.is_empty() || like.iter().any(|other| other.time.is_some());
+    let time = if shows_time { fact.time.map(|time| after(start, time)) } else { None };
 
     if fact.is_point() {
         let text = fact.like(like).to_string() + &time.map(|time| format!(" {time}")).unwrap_or_default();

@@ -63,7 +63,8 @@ impl<'d> Times<'d> {
         let column = time_column(&table.header).ok_or("the table has no time column")?;
         let is_time_of_day = |(_, cell): (u64, &str)| cell.find(':').is_some_and(|colon| colon <= 2);
         let date_column = table.header.iter().position(|name| name.eq_ignore_ascii_case("date"));
-        let date_column = date_column.filter(|_| table.cells(column).next().is_some_and(is_time_of_day));
+        let needs_date = table.cells(column).next().is_some_and(is_time_of_day);
+        let date_column = if needs_date { date_column } else { None };
 
         let is_day_first = table.cells(date_column.unwrap_or(column)).find_map(|(_, cell)| {
             let mut numbers = cell.split(['/', '-', ' ']).map(|part| part.parse::<u16>().ok());
