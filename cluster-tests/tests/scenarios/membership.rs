@@ -26,7 +26,7 @@ pub fn wipe(stage: &Stage) -> Outcome {
     run.wait_for_writes(100)?;
     run.act(&format!("{name} comes back with nothing"), None, |cluster| cluster.start_member(who))?;
 
-    wait::until("it to be accepted in as another member", CHANGE, || {
+    wait::until("it to be accepted as another member", CHANGE, || {
         let roles = run.cluster.roles().map_err(|failure| failure.to_string())?;
         match roles.member(&name) {
             Some(member) if Some(&member.id) == before.as_ref() => Err("it has its old id".to_owned()),

@@ -4,7 +4,6 @@ use crate::error::ApiError;
 use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
 use alert_types::{Ack, Change, Labels, LostDelivery};
-use alerting::AlertKey;
 use alerting::groups::{Group, GroupName};
 use alerting::received::RECEIVED;
 use alerting::{Alert, Alerting};
@@ -69,13 +68,6 @@ pub fn find(
     found.into_values().map(|records| MergedAlert { alerting, records }).collect()
 }
 
-/// Whether an alert node or a rule of the routing tree inhibits a firing alert.
-pub fn is_inhibited(alerting: &Alerting, topic: &str, alert: &Alert) -> bool {
-    alert.is_firing()
-        && (alerting.holds.inhibitors.holding(&alert.source.category, &alert.tags).is_some()
-            || alerting.inhibiting_rule(topic, alert).is_some())
-}
-
 /// The groups of an alert in the routing tree.
 pub fn groups_of(alerting: &Alerting, topic: &str, alert: &Alert) -> Vec<(GroupName, Group)> {
     alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default()
@@ -96,23 +88,24 @@ impl<'c> MergedAlert<'c> {
 
     /// The IDs of the silences that cover it in any topic.
     pub fn silences(&self, now: Time) -> Vec<Name> {
-        let covering = self.records.iter().filter_map(|(topic, alert)| {
-            self.alerting.holds.silences.covering(&self.alerting.labels(topic, alert), now)
-        });
-        let mut silences: Vec<Name> = covering.map(|(id, _)| id.clone()).collect();
+        let covering = self
+            .records
+            .iter()
+            .filter_map(|(topic, alert)| self.alerting.covering_silence(topic, alert, now));
+        let mut silences: Vec<Name> = covering.collect();
         silences.dedup();
         silences
     }
 
     pub fn is_inhibited(&self) -> bool {
-        self.records.iter().any(|(topic, alert)| is_inhibited(self.alerting, topic, alert))
+        self.records.iter().any(|(topic, alert)| self.alerting.is_inhibited(topic, alert))
     }
 
     /// An alert that inhibits it by a rule of the routing tree.
     pub fn inhibited_by(&self) -> Option<&'c Alert> {
-        let (_, AlertKey { topic, id, task }) =
+        let (_, source) =
             self.records.iter().find_map(|(topic, alert)| self.alerting.inhibiting_rule(topic, alert))?;
-        self.alerting.topics.alert(topic, id, task)
+        self.alerting.topics.by_key(source)
     }
 
     /// Its record in a topic that passes it to the routing tree.

@@ -4,7 +4,7 @@ use super::search::Subject;
 use alert_types::{Change, Labels};
 use alerting::{Alert, Alerting};
 use api::Server;
-use api::merged_alerts::{Identity, MergedAlert, is_inhibited};
+use api::merged_alerts::{Identity, MergedAlert};
 use catalog::Catalog;
 use hashbrown::HashSet;
 use insight::names::rule;
@@ -116,7 +116,7 @@ impl<'c> FiringAlerts<'c> {
     pub fn is_handled(&self, found: &TopicAlert<'_>) -> bool {
         found.alert.ack.is_some()
             || self.catalog.silences().covering(&found.labels(), self.now).is_some()
-            || is_inhibited(found.alerting, found.topic, found.alert)
+            || found.alerting.is_inhibited(found.topic, found.alert)
     }
 
     /// The alerts that are handled in one topic, but still notify in another.

@@ -56,7 +56,8 @@ pub(super) fn refusal(handler: &Handler, event: &Event, previous_level: Level, n
 }
 
 impl Alerting {
-    /// Decides whether an event enters a handler's queue, and returns its previous level if so.
+    /// Decides whether an event enters a handler's queue, and returns its previous level if so. A check that stops the
+    /// event also records in the log what that means for the receiver.
     pub(super) fn admit(
         &mut self,
         handler: &Handler,
@@ -104,7 +105,7 @@ impl Alerting {
         let level = offer.alert.level();
         let logged = self.expected_level(key, level).unwrap_or(step.before);
 
-        // Nothing is planned for a held or merging alert, so the log is all that counts.
+        // During a hold or a merge, the topic's level says nothing about what the receiver has.
         let may_be_backfilled = self.rejoins.is_active() && step.event.identity.shard != NO_SHARD;
         let is_merging = may_be_backfilled || self.rejoins.get(step.topic, step.id).is_some();
         if step.was_held || is_merging {
@@ -119,7 +120,7 @@ impl Alerting {
         ReceiverView { logged, assumed, matched: step.before, is_merging }
     }
 
-    /// Stops a held event, unless it resolves an incident that the receiver has.
+    /// Stops a held event, unless it resolves an incident that the receiver has. An unheld one resets the count of silenced events.
     fn check_hold(&mut self, offer: &Offer<'_>, receiver: &ReceiverView) -> Result<(), Verdict> {
         let Some(hold) = &offer.step.hold else {
             if self.log.get(&offer.key).silenced > 0 {
@@ -159,8 +160,7 @@ impl Alerting {
             return Some(Verdict::Superseded);
         }
 
-        let was_silenced =
-            self.holds.silences.covering(&self.labels(step.topic, alert), alert.state.time).is_some();
+        let was_silenced = self.covering_silence(step.topic, alert, alert.state.time).is_some();
         let was_acknowledged = self.rejoins.get(step.topic, step.id).is_some_and(|merged| {
             merged.acknowledged == Some(alert.level()) && merged.reported >= Some(alert.state.time)
         });

@@ -225,7 +225,7 @@ impl Alerting {
         if is_routed && alert.is_firing() {
             alert.phase.routed.get_or_insert_with(|| event.tags.clone());
         }
-        if self.may_notify_later(&step, &alert) {
+        if self.needs_sample(&step, &alert) {
             alert.keep_sample(event);
         }
         alert.withheld = step.hold.clone().map(Box::new);
@@ -280,8 +280,8 @@ impl Alerting {
         verdicts
     }
 
-    /// Whether `plan` may send this state later, for which it needs the event's points.
-    fn may_notify_later(&self, step: &Step<'_>, alert: &Alert) -> bool {
+    /// Whether `plan` may send this state to a handler later, for which it needs the event's points.
+    fn needs_sample(&self, step: &Step<'_>, alert: &Alert) -> bool {
         if step.hold.is_some() || self.mode() != MemberMode::Normal || self.trial.is_running() {
             return true;
         }

@@ -233,8 +233,8 @@ impl Alerting {
         }
 
         if let DeliveryMode::Escalation(escalate) = subscription.mode {
-            let event = alert.event(&escalate.topic);
-            return self.escalate(key, alert.clone(), event, context);
+            let target = escalate.topic.clone();
+            return self.escalate(key, alert.clone(), &target, context);
         }
 
         let event = Arc::new(alert.event(subscription.topic));
@@ -252,7 +252,7 @@ impl Alerting {
         &mut self,
         key: &GroupKey,
         alert: Alert,
-        event: Event,
+        target: &Name,
         context: ApplyContext,
     ) -> QueueChanges {
         // The acknowledgement may have been committed after the plan was made.
@@ -272,7 +272,7 @@ impl Alerting {
         self.settle(key);
         self.log.edit(key, |entry| entry.sent = Some(sent));
 
-        self.publish_own(event, context, |copy| {
+        self.publish_own(alert.event(target), context, |copy| {
             copy.source = alert.source;
             copy.annotations = alert.annotations;
             if copy.origin == Origin::Reported {

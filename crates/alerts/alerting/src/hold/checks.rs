@@ -1,4 +1,4 @@
-//! Decides what holds an alert. The queue, `plan`, the API and the console all ask [`Alerting::hold`].
+//! Decides what holds an alert. The queue, `plan`, the API and the console all ask this module.
 //!
 //! A rejoin also delays the *recoveries* of a routed group, whose alerts may have no record. `plan/group` decides that.
 
@@ -34,9 +34,11 @@ struct HoldCheck<'a> {
 }
 
 impl Alerting {
-    /// The first hold that applies to an alert in a scope.
+    /// The first hold that applies to an alert in a scope. Receivers get the recovery of a held alert, so most callers
+    /// ask only about firing ones.
     ///
-    /// `apply` uses the scopes `Queue` and `Topic`, so changing their results needs a cluster version.
+    /// `apply` uses the scopes `Queue` and `Topic`, and the crate `frozen` uses `Topic` and [`Self::inhibiting_rule`].
+    /// Their results must not change for released cluster versions.
     pub fn hold(&self, scope: HoldScope, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
         let check = HoldCheck { state: self, topic, alert, now };
         let hold_in = |scope| self.hold(scope, topic, alert, now);
@@ -76,6 +78,18 @@ impl Alerting {
         (!names.is_empty()).then_some(Hold::Muted(names))
     }
 
+    /// The silence that covers an alert, even if another hold comes first.
+    pub fn covering_silence(&self, topic: &str, alert: &Alert, now: Time) -> Option<Name> {
+        let (silence, _until) = self.holds.silences.covering(&self.labels(topic, alert), now)?;
+        Some(silence.clone())
+    }
+
+    /// Whether an alert node or a rule of the routing tree inhibits a firing alert, even if another hold comes first.
+    pub fn is_inhibited(&self, topic: &str, alert: &Alert) -> bool {
+        let check = HoldCheck { state: self, topic, alert, now: self.clock };
+        alert.is_firing() && (check.inhibitor().is_some() || check.inhibition_rule().is_some())
+    }
+
     /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
     pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &AlertKey)> {
         self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
@@ -94,9 +108,7 @@ impl HoldCheck<'_> {
     }
 
     fn silence(&self) -> Option<Hold> {
-        let labels = self.state.labels(self.topic, self.alert);
-        let (silence, _) = self.state.holds.silences.covering(&labels, self.now)?;
-        Some(Hold::Silenced(silence.clone()))
+        self.state.covering_silence(self.topic, self.alert, self.now).map(Hold::Silenced)
     }
 
     /// An inhibitor that has just ended still holds the alerts that it has withheld, so that they can recover with it.

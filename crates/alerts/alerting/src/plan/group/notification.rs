@@ -160,7 +160,8 @@ impl Survey<'_> {
     }
 }
 
-/// A listed alert that is held or rerouted. It is left out of the notification, unless the group would then look resolved.
+/// A listed alert that is held or rerouted. Most are left out of the notification, but never if the group would then
+/// look resolved.
 fn held(listed: &ListedAlert, hold: Option<&Hold>, has_unheld: bool) -> ListedAlert {
     let is_shown_anyway = match hold {
         Some(Hold::Acknowledged) => true,

@@ -34,7 +34,7 @@ pub(super) struct CurrentAlert<'a> {
     pub listed: Option<&'a ListedAlert>,
 }
 
-/// An alert that the receiver has, and that has left the group.
+/// An alert that the receiver has, and that is no longer in the group with those labels.
 pub(super) struct FormerAlert<'a> {
     pub listed: Cow<'a, ListedAlert>,
     pub fate: Fate<'a>,
