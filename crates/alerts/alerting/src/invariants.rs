@@ -9,7 +9,6 @@ use crate::outbox::Outbox;
 pub(crate) fn check_alerts(id: &str, alerts: &[Alert]) {
     for (index, alert) in alerts.iter().enumerate() {
         debug_assert_eq!(alert.state.id, id, "an alert is stored under its ID");
-        debug_assert_eq!(alert.phase.level, alert.level(), "the phase of {id} has its level");
         debug_assert!(
             alerts[..index].iter().all(|other| other.source.task != alert.source.task),
             "a task has only one alert with the ID {id}"

@@ -67,8 +67,6 @@ impl Changes {
 
 impl Alerting {
     pub fn take_changes(&mut self) -> Changes {
-        invariants::check_outbox(&self.outbox);
-
         let mut changes = take(&mut self.changes);
         changes.groups = take(&mut self.log.touched);
         for (topic, group) in take(&mut self.groups.changed) {

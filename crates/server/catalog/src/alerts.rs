@@ -11,7 +11,7 @@ use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
 use std::sync::Arc;
 
-fn terms(now: &Time, limits: &OutboxLimits) -> ApplyContext {
+fn context(now: &Time, limits: &OutboxLimits) -> ApplyContext {
     ApplyContext { now: *now, limits: *limits }
 }
 
@@ -25,40 +25,40 @@ impl Catalog {
         let state = &mut self.alerting;
         Ok(Outcome::Published(match command {
             Command::PublishEvents { events, now, limits } => {
-                state.publish(Order::Shard, events, terms(now, limits))
+                state.publish(Order::Shard, events, context(now, limits))
             }
             Command::PublishEventsOfRuns { events, now, limits } => {
-                self.publish_of_runs(Order::Shard, events, terms(now, limits))
+                self.publish_of_runs(Order::Shard, events, context(now, limits))
             }
             Command::PublishEventsAhead { events, now, limits } => {
-                self.publish_of_runs(Order::Task, events, terms(now, limits))
+                self.publish_of_runs(Order::Task, events, context(now, limits))
             }
             Command::PublishCountedEvents { order, events, superseded, now, limits } => {
-                let published = self.publish_of_runs(*order, events, terms(now, limits));
+                let published = self.publish_of_runs(*order, events, context(now, limits));
                 self.alerting.count_superseded(&published.decisions, superseded);
                 published
             }
             Command::RecordPlans { member, results, now, limits } => {
-                state.record(*member, results, terms(now, limits))
+                state.record(*member, results, context(now, limits))
             }
             Command::ReplaceHandler { topic, id, handler, now, limits } => {
-                state.replace_handler(topic, id, handler, terms(now, limits))?
+                state.replace_handler(topic, id, handler, context(now, limits))?
             }
             Command::DeleteHandler { topic, id, now, limits } => {
-                state.delete_handler(topic, id, terms(now, limits))
+                state.delete_handler(topic, id, context(now, limits))
             }
-            Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, terms(now, limits))?,
-            Command::EndReceived { now, limits } => state.expire_received(terms(now, limits)),
+            Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, context(now, limits))?,
+            Command::EndReceived { now, limits } => state.expire_received(context(now, limits)),
             Command::Resolve { alerts, author, comment, now, limits } => {
-                state.resolve(&of_all_sources(alerts), author, comment, terms(now, limits))?
+                state.resolve(&of_all_sources(alerts), author, comment, context(now, limits))?
             }
             Command::ResolveSelected { alerts, author, comment, now, limits } => {
-                state.resolve(alerts, author, comment, terms(now, limits))?
+                state.resolve(alerts, author, comment, context(now, limits))?
             }
-            Command::EndOrphans { orphans, now, limits } => state.end_orphans(orphans, terms(now, limits)),
-            Command::Isolate { member, now, limits } => state.isolate(member, terms(now, limits)),
-            Command::EndRejoin { member, now, limits } => state.end_rejoin(*member, terms(now, limits)),
-            Command::Reconcile { now, limits } => self.time_rejoins(terms(now, limits)),
+            Command::EndOrphans { orphans, now, limits } => state.end_orphans(orphans, context(now, limits)),
+            Command::Isolate { member, now, limits } => state.isolate(member, context(now, limits)),
+            Command::EndRejoin { member, now, limits } => state.end_rejoin(*member, context(now, limits)),
+            Command::Reconcile { now, limits } => self.time_rejoins(context(now, limits)),
             Command::BeginTrial { now } => return Ok(self.begin_trial(*now)),
             other => return self.change_alerts(other),
         }))

@@ -3,7 +3,7 @@
 use super::{ApplyContext, QueueChanges};
 use crate::log::{Failure, GroupKey, KnownLevel};
 use crate::outbox::DroppedDelivery;
-use crate::{Alert, Alerting};
+use crate::{Alert, Alerting, invariants};
 use alert_types::{Delivery, DeliveryId, DropReason};
 use model::{Event, Level};
 use std::collections::BTreeSet;
@@ -40,6 +40,7 @@ impl Alerting {
                 published.dropped.extend(self.drop_delivery(id, reason, None));
             }
         }
+        invariants::check_outbox(&self.outbox);
 
         let deliveries = (first..self.outbox.next_delivery).filter_map(|id| self.outbox.delivery(id));
         published.deliveries =

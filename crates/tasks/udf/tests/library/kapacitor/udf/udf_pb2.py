@@ -7,7 +7,7 @@ import struct
 
 from wire import field, fields, varint
 
-SCHEMA = pathlib.Path(__file__).parents[6] / "proto/proto/udf.proto"
+SCHEMA = pathlib.Path(__file__).parents[7] / "proto/proto/udf.proto"
 # By message and field: whether it is a list, whether it is a map, its type and its number.
 MESSAGES = {}
 DEFAULTS = {"string": "", "bytes": b"", "double": 0.0, "bool": False}
