@@ -119,7 +119,7 @@ impl Catalog {
         &mut self,
         order: Order,
         events: &[(Arc<Event>, u64)],
-        terms: ApplyContext,
+        context: ApplyContext,
     ) -> QueueChanges {
         let with_present_name = |(event, revision): &(Arc<Event>, u64)| {
             let mut event = event.clone();
@@ -135,7 +135,7 @@ impl Catalog {
             event
         };
         let events: Vec<_> = events.iter().map(with_present_name).collect();
-        self.alerting.publish(order, &events, terms)
+        self.alerting.publish(order, &events, context)
     }
 
     /// The rejoins that need a deadline, and those of unavailable members, each with the time at which
@@ -150,14 +150,14 @@ impl Catalog {
         members.map(|(id, until)| (*id, until.unwrap_or(Time::MIN)))
     }
 
-    fn time_rejoins(&mut self, terms: ApplyContext) -> QueueChanges {
+    fn time_rejoins(&mut self, context: ApplyContext) -> QueueChanges {
         let mut published = QueueChanges::default();
-        for (member, _) in self.rejoin_timers().filter(|(_, due)| *due <= terms.now).collect::<Vec<_>>() {
+        for (member, _) in self.rejoin_timers().filter(|(_, due)| *due <= context.now).collect::<Vec<_>>() {
             match self.alerting.rejoins.members[&member] {
                 None => {
-                    self.alerting.rejoins.set_deadline(member, Some(terms.now.saturating_add(REJOIN_MAX)))
+                    self.alerting.rejoins.set_deadline(member, Some(context.now.saturating_add(REJOIN_MAX)))
                 }
-                Some(_) => published.append(self.alerting.end_rejoin(member, terms)),
+                Some(_) => published.append(self.alerting.end_rejoin(member, context)),
             }
         }
         published
