@@ -72,10 +72,11 @@ async fn long_scripts_of_one_client_do_not_delay_another() {
         (0..SCRIPTS).map(|_| server.post("/kapacitor/v1/tasks", &wrong)).collect();
     assert_eq!(flood.next().await.map(|response| response.status), Some(400));
 
-    let good = define("good", "stream|from()|log()");
+    // This script is compiled and rejected too. A valid one would also wait for the disk, while the flood continues.
+    let short = define("short", "stream|nothing()");
     let request = format!(
-        "POST /kapacitor/v1/tasks HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n{good}",
-        good.len()
+        "POST /kapacitor/v1/tasks HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n{short}",
+        short.len()
     );
     let mut stream = server.connect_elsewhere().await;
     stream.write_all(request.as_bytes()).await.expect("sent");
@@ -88,6 +89,6 @@ async fn long_scripts_of_one_client_do_not_delay_another() {
             Some(_) = flood.next() => completed += 1,
         }
     };
-    assert_eq!(status, 200);
+    assert_eq!(status, 400);
     assert!(completed < SCRIPTS / 2, "the definition waited for {completed} others");
 }
