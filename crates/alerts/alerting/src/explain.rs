@@ -1,6 +1,6 @@
 //! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
 
-use crate::log::{Failure, GroupKey, LastDelivery};
+use crate::log::{EntryKind, Failure, GroupKey, LastDelivery};
 use crate::plan::{Action, Context, LatestValues, Reason, plan};
 use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::{Handler, Role};
@@ -199,11 +199,15 @@ impl Alerting {
     pub fn silenced(&self, topic: &Name, id: &Name, now: Time) -> Option<(Name, BTreeMap<Name, u64>)> {
         let alert = self.topics.latest(topic, id).filter(|alert| alert.withheld.is_some())?;
         let Hold::Silenced(silence) = self.hold(HoldScope::Topic, topic, alert, now)? else { return None };
-        let count = |key: GroupKey| {
-            (self.log.receivers()[&key.receiver].handler.clone(), self.log.get(&key).silenced.into())
-        };
-        let counts: BTreeMap<Name, u64> =
-            self.log.keys(topic, id).into_iter().map(count).filter(|(_, count)| *count > 0).collect();
+
+        let mut counts = BTreeMap::new();
+        for key in self.log.keys(topic, id) {
+            if let EntryKind::Handler { silenced, .. } = self.log.get(&key).kind()
+                && silenced > 0
+            {
+                counts.insert(self.log.receivers()[&key.receiver].handler.clone(), u64::from(silenced));
+            }
+        }
         (!counts.is_empty()).then_some((silence, counts))
     }
 }

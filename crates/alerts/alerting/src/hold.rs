@@ -2,6 +2,7 @@
 
 mod checks;
 
+pub(crate) use checks::GroupRecoveries;
 pub use checks::HoldScope;
 
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};

@@ -6,7 +6,7 @@ use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::{ReceiverKind, Table};
 use model::{Level, Name, TagSet, Time};
 use routing::Timing;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -15,13 +15,24 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 pub type ReceiverId = u64;
 
 /// A handler, or an integration of the routing tree.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Receiver {
     /// With `handler`, the name of its queue. See [`ReceiverKind`].
     pub topic: Name,
     pub handler: Name,
     /// The index of the latest delivery that the log no longer shows, because its alerts have ended.
     pub pruned: u64,
+    /// Its name in the routing tree, or `None` for a handler. Derived from `topic`.
+    #[serde(skip)]
+    routed_name: Option<Name>,
+}
+
+/// The fields of a [`Receiver`] that are stored.
+#[derive(Deserialize)]
+struct StoredReceiver {
+    topic: Name,
+    handler: Name,
+    pruned: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -33,6 +44,9 @@ pub struct GroupKey {
 
 /// What one receiver has been notified of, about one group. This is the stored form, which has the fields of both
 /// [kinds](Self::kind).
+///
+/// One entry can have both set, so an enum would lose stored bytes: if a group's recovery that version 3 queued is refused,
+/// `apply` sets `has` and `ended`, and the group's next notification adds a `listing`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogEntry {
     pub sent: Option<LastDelivery>,
@@ -56,7 +70,7 @@ pub struct LogEntry {
 #[derive(Clone, Copy, Debug)]
 pub enum EntryKind<'a> {
     /// A handler follows one alert ID, and has one level of it. An empty entry has this kind too.
-    Handler(KnownLevel),
+    Handler { has: KnownLevel, silenced: u32 },
     /// An integration of the routing tree follows a group, and has a list of its alerts.
     Group(&'a Listing),
 }
@@ -129,8 +143,24 @@ pub(crate) fn digest(seed: u64, value: u64) -> u64 {
 }
 
 impl Receiver {
+    fn new(topic: Name, handler: Name) -> Receiver {
+        let routed_name = ReceiverKind::of(&topic).routed_name().map(Name::from);
+        Receiver { topic, handler, pruned: 0, routed_name }
+    }
+
+    pub(crate) fn renamed(self, topic: Name, handler: Name) -> Receiver {
+        Receiver { pruned: self.pruned, ..Receiver::new(topic, handler) }
+    }
+
     pub fn kind(&self) -> ReceiverKind<'_> {
-        ReceiverKind::of(&self.topic)
+        self.routed_name.as_deref().map_or(ReceiverKind::Handler, ReceiverKind::Routed)
+    }
+}
+
+impl<'de> Deserialize<'de> for Receiver {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Receiver, D::Error> {
+        let StoredReceiver { topic, handler, pruned } = StoredReceiver::deserialize(deserializer)?;
+        Ok(Receiver { pruned, ..Receiver::new(topic, handler) })
     }
 }
 
@@ -166,7 +196,7 @@ impl LogEntry {
     pub fn kind(&self) -> EntryKind<'_> {
         match &self.listing {
             Some(listing) => EntryKind::Group(listing),
-            None => EntryKind::Handler(self.has),
+            None => EntryKind::Handler { has: self.has, silenced: self.silenced },
         }
     }
 
@@ -217,7 +247,14 @@ impl LogEntry {
     pub fn listed(&self) -> &[(u64, ListedAlert)] {
         match self.kind() {
             EntryKind::Group(listing) => &listing.alerts,
-            EntryKind::Handler(_) => &[],
+            EntryKind::Handler { .. } => &[],
+        }
+    }
+
+    pub(crate) fn listed_alert(&self, fingerprint: u64) -> Option<&ListedAlert> {
+        match self.kind() {
+            EntryKind::Group(listing) => listing.get(fingerprint),
+            EntryKind::Handler { .. } => None,
         }
     }
 }
@@ -290,7 +327,7 @@ impl Log {
             while self.receivers.contains_key(&id) {
                 id = id.wrapping_add(1);
             }
-            self.put_receiver(id, Receiver { topic: topic.clone(), handler: handler.clone(), pruned: 0 });
+            self.put_receiver(id, Receiver::new(topic.clone(), handler.clone()));
         }
     }
 

@@ -88,8 +88,8 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     }
 
     let plan = match subscription.mode {
-        DeliveryMode::Routed(integration) => {
-            group::plan(state, subscription.topic, key, integration, context)
+        DeliveryMode::Routed { receiver_name, integration } => {
+            group::plan(state, subscription.topic, key, receiver_name, integration, context)
         }
         DeliveryMode::EveryEvent | DeliveryMode::Escalation(_) => {
             handler::plan(state, subscription, key, context)

@@ -122,8 +122,7 @@ impl Alerting {
 
     pub fn subscription(&self, id: ReceiverId) -> Option<Subscription<'_>> {
         let receiver = self.log.receivers().get(&id)?;
-        let routed =
-            self.tree.as_ref().and_then(|tree| tree.subscription(&receiver.topic, &receiver.handler));
+        let routed = self.tree.as_ref().and_then(|tree| tree.subscription(receiver));
         routed.or_else(|| {
             Subscription::of_handler(&receiver.topic, self.handler(&receiver.topic, &receiver.handler)?)
         })

@@ -1,5 +1,6 @@
 //! What a handler or an integration of the routing tree is notified of, and when.
 
+use crate::log::Receiver;
 use alert_types::{Escalate, Handler, HandlerSpec, RECEIVER, ReceiverKind, Role, receiver_topic};
 use model::Name;
 use routing::{Integration, Routes};
@@ -21,7 +22,7 @@ pub enum DeliveryMode<'a> {
     /// Alerts go to another topic after a delay.
     Escalation(&'a Escalate),
     /// The routes provide the filter, the grouping and the timing.
-    Routed(&'a Integration),
+    Routed { receiver_name: &'a str, integration: &'a Integration },
 }
 
 impl<'a> Subscription<'a> {
@@ -64,10 +65,13 @@ impl Tree {
         Tree { handlers: handlers.collect(), routes, sees_derived_labels }
     }
 
-    pub(crate) fn subscription<'a>(&'a self, topic: &'a Name, id: &str) -> Option<Subscription<'a>> {
-        let integrations = self.routes.receivers.get(ReceiverKind::of(topic).routed_name()?)?;
+    pub(crate) fn subscription<'a>(&'a self, receiver: &'a Receiver) -> Option<Subscription<'a>> {
+        let ReceiverKind::Routed(receiver_name) = receiver.kind() else { return None };
+        let topic = &receiver.topic;
+
+        let integrations = self.routes.receivers.get(receiver_name)?;
         let mut pairs = integrations.iter().zip(self.handlers.get(topic)?);
-        let (integration, handler) = pairs.find(|(integration, _)| *integration.id == *id)?;
-        Some(Subscription { topic, handler, mode: DeliveryMode::Routed(integration) })
+        let (integration, handler) = pairs.find(|(integration, _)| *integration.id == *receiver.handler)?;
+        Some(Subscription { topic, handler, mode: DeliveryMode::Routed { receiver_name, integration } })
     }
 }

@@ -78,17 +78,17 @@ fn deliveries_survive_until_they_arrive() {
     assert_eq!(waiting[0].payload(), made[0].payload());
     assert_eq!(*waiting[0].handler, handler("log0"));
 
-    let mut mended = handler("log0");
-    mended.options.insert("path".into(), "/elsewhere".into());
-    let command = Command::SetTopicHandlers { topic: ANON.into(), handlers: vec![mended.clone()] };
+    let mut corrected = handler("log0");
+    corrected.options.insert("path".into(), "/elsewhere".into());
+    let command = Command::SetTopicHandlers { topic: ANON.into(), handlers: vec![corrected.clone()] };
     member.apply(&command).expect("valid");
     assert!(
-        member.catalog.deliveries().all(|delivery| *delivery.handler == mended),
-        "who mends it wants it used"
+        member.catalog.deliveries().all(|delivery| *delivery.handler == corrected),
+        "queued deliveries use the corrected handler"
     );
 
     member.apply(&Command::CloseTopic { topic: ANON.into() }).expect("never refused");
-    assert!(member.catalog.deliveries().all(|delivery| *delivery.handler == mended));
+    assert!(member.catalog.deliveries().all(|delivery| *delivery.handler == corrected));
 
     for _ in 0..2 {
         member

@@ -12,9 +12,11 @@ use model::{Level, Name, Time};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The same for an alert in all of its topics. It sorts the worst first, then by ID.
+/// Records with equal keys show the same event, and form one [`MergedAlert`]. It sorts the worst first, then by ID.
+///
+/// It changes with each event, so it does not identify an alert. [`alerting::AlertKey`] does.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Identity<'c> {
+pub struct MergeKey<'c> {
     level: Reverse<Level>,
     id: &'c str,
     time: Time,
@@ -23,9 +25,9 @@ pub struct Identity<'c> {
     message: &'c str,
 }
 
-impl<'c> Identity<'c> {
-    pub fn of(Alert { state, source, .. }: &'c Alert) -> Identity<'c> {
-        Identity {
+impl<'c> MergeKey<'c> {
+    pub fn of(Alert { state, source, .. }: &'c Alert) -> MergeKey<'c> {
+        MergeKey {
             level: Reverse(state.level),
             id: &state.id,
             time: state.time,
@@ -56,11 +58,11 @@ pub fn find(
     matches: impl Fn(&Labels<'_>, &Alert) -> bool,
 ) -> Vec<MergedAlert<'_>> {
     let alerting = catalog.alerting();
-    let mut found: BTreeMap<Identity<'_>, Vec<_>> = BTreeMap::new();
+    let mut found: BTreeMap<MergeKey<'_>, Vec<_>> = BTreeMap::new();
     for (name, topic) in catalog.topics() {
         for (_, alert) in topic.alerts() {
             if alert.level() >= min_level && matches(&alerting.labels(name, alert), alert) {
-                found.entry(Identity::of(alert)).or_default().push((name, alert));
+                found.entry(MergeKey::of(alert)).or_default().push((name, alert));
             }
         }
     }

@@ -48,7 +48,7 @@ fn list(firing: &FiringAlerts<'_>, request: &PageRequest) -> Alerts {
 
     let mut groups: HashMap<&str, Vec<(Urgency, TopicAlert<'_>)>> = HashMap::new();
     for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
-        let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
+        let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.merge_key());
         let level = found.alert.state.level;
         alerts.counts[level as usize - 1] += 1;
         alerts.handled += usize::from(is_handled);

@@ -4,7 +4,7 @@ use super::search::Subject;
 use alert_types::{Change, Labels};
 use alerting::{Alert, Alerting};
 use api::Server;
-use api::merged_alerts::{Identity, MergedAlert};
+use api::merged_alerts::{MergeKey, MergedAlert};
 use catalog::Catalog;
 use hashbrown::HashSet;
 use insight::names::rule;
@@ -30,8 +30,8 @@ pub struct TopicAlert<'c> {
 }
 
 impl<'c> TopicAlert<'c> {
-    pub fn identity(&self) -> Identity<'c> {
-        Identity::of(self.alert)
+    pub fn merge_key(&self) -> MergeKey<'c> {
+        MergeKey::of(self.alert)
     }
 
     pub fn labels(&self) -> Labels<'c> {
@@ -59,7 +59,7 @@ impl<'c> TopicAlert<'c> {
 /// Drops alerts that were seen in another topic.
 pub fn distinct<'c>(all: impl Iterator<Item = TopicAlert<'c>>) -> impl Iterator<Item = TopicAlert<'c>> {
     let mut seen = HashSet::new();
-    all.filter(move |found| !found.may_repeat || seen.insert(found.identity()))
+    all.filter(move |found| !found.may_repeat || seen.insert(found.merge_key()))
 }
 
 /// A JSON value as text: a string without its quotes.
@@ -120,15 +120,15 @@ impl<'c> FiringAlerts<'c> {
     }
 
     /// The alerts that are handled in one topic, but still notify in another.
-    pub fn partly_handled(&self) -> HashSet<Identity<'_>> {
+    pub fn partly_handled(&self) -> HashSet<MergeKey<'_>> {
         let all = || self.overlapping.iter().flat_map(|name| self.of_topic(name));
         let handled: HashSet<_> =
-            all().filter(|found| self.is_handled(found)).map(|found| found.identity()).collect();
+            all().filter(|found| self.is_handled(found)).map(|found| found.merge_key()).collect();
         if handled.is_empty() {
             return handled;
         }
-        let others = all().filter(|found| handled.contains(&found.identity()) && !self.is_handled(found));
-        others.map(|found| found.identity()).collect()
+        let others = all().filter(|found| handled.contains(&found.merge_key()) && !self.is_handled(found));
+        others.map(|found| found.merge_key()).collect()
     }
 
     /// The alert in all topics that have it.
@@ -138,7 +138,7 @@ impl<'c> FiringAlerts<'c> {
             return MergedAlert { alerting, records: vec![(topic, alert)] };
         }
         let records =
-            self.with_id(&alert.state.id).filter(|(_, other)| Identity::of(other) == found.identity());
+            self.with_id(&alert.state.id).filter(|(_, other)| MergeKey::of(other) == found.merge_key());
         MergedAlert { alerting, records: records.collect() }
     }
 

@@ -1,7 +1,6 @@
 //! The handlers that users define on a topic.
 
 use super::{ApplyContext, QueueChanges};
-use crate::log::Receiver;
 use crate::record::Origin;
 use crate::{Alert, Alerting, Error, HoldScope};
 use alert_types::{Handler, HandlerSpec, Role, check_topic_name};
@@ -55,7 +54,8 @@ impl Alerting {
             if let Some(number) = self.log.id(topic, id)
                 && let Some(receiver) = self.log.take_receiver(number)
             {
-                self.log.put_receiver(number, Receiver { handler: spec.id.clone(), ..receiver });
+                let topic = receiver.topic.clone();
+                self.log.put_receiver(number, receiver.renamed(topic, spec.id.clone()));
             }
         }
 

@@ -1,7 +1,6 @@
 //! What starting, stopping, renaming and deleting a task does to its topics and alerts.
 
 use crate::hold::RELOAD_GRACE;
-use crate::log::Receiver;
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
 use crate::{Alert, Alerting, Error, Hold, Topic};
@@ -220,7 +219,7 @@ impl Alerting {
             if let Some(id) = self.log.id(from, &handler.spec.id)
                 && let Some(receiver) = self.log.take_receiver(id)
             {
-                self.log.put_receiver(id, Receiver { topic: to.clone(), ..receiver });
+                self.log.put_receiver(id, receiver.renamed(to.clone(), handler.spec.id.clone()));
             }
         }
 

@@ -1,7 +1,7 @@
 //! Replaces the routing tree. Integrations are named by receiver and position, but a log belongs to the endpoint.
 
 use crate::Alerting;
-use crate::log::{Listing, Receiver};
+use crate::log::Listing;
 use crate::subscription::{Tree, compile_routes};
 use alert_types::{Role, receiver_topic};
 use model::Name;
@@ -118,7 +118,7 @@ impl Alerting {
                     .filter_map(|(key, entry)| Some((key.group.clone(), entry.listing.clone()?)));
                 replaced.push((new.topic, handler, listings.collect()));
             } else if let Some(receiver) = self.log.take_receiver(id) {
-                moved.push((id, Receiver { topic: new.topic, handler, ..receiver }));
+                moved.push((id, receiver.renamed(new.topic, handler)));
             }
         }
 

@@ -72,7 +72,7 @@ impl Alerting {
 
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
-            if matches!(subscription.mode, DeliveryMode::Routed(_)) {
+            if matches!(subscription.mode, DeliveryMode::Routed { .. }) {
                 self.keep_listed(receiver, &levels);
             } else if matches!(subscription.handler.role, Role::Deliver) {
                 self.assume_levels(receiver, &subscription.topic.clone(), &levels);

@@ -1,12 +1,10 @@
 //! Decides what holds an alert. The queue, `plan`, the API and the console all ask this module.
-//!
-//! A rejoin also delays the *recoveries* of a routed group, whose alerts may have no record. `plan/group` decides that.
 
 use super::Hold;
 use crate::rejoin::MemberMode;
 use crate::{Alert, AlertKey, Alerting};
 use model::{Name, Time};
-use routing::Timing;
+use routing::{Integration, Timing};
 
 /// What an alert would be withheld from. Not every hold applies to every kind of notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +29,17 @@ struct HoldCheck<'a> {
     topic: &'a str,
     alert: &'a Alert,
     now: Time,
+}
+
+/// The state of a routed group whose next notification would report recoveries.
+pub(crate) struct GroupRecoveries {
+    /// No alert fires, but this member is isolated and cannot close the group.
+    pub is_kept_open: bool,
+    /// An alert has ended that the receiver is known to have as firing.
+    pub has_new_recovery: bool,
+    pub has_unheld_alert: bool,
+    /// An alert waits for a backfill, and the receiver is not known to have it as firing.
+    pub has_doubtful_alert: bool,
 }
 
 impl Alerting {
@@ -78,6 +87,12 @@ impl Alerting {
         (!names.is_empty()).then_some(Hold::Muted(names))
     }
 
+    /// The hold on the recovery of an alert that has left a routed group: a backfill may show that it still fires.
+    /// It takes a key, because the alert may have no record.
+    pub(crate) fn recovery_hold(&self, key: &AlertKey) -> Option<Hold> {
+        self.awaits_backfill(&key.topic, &key.id).then_some(Hold::Unconfirmed)
+    }
+
     /// The silence that covers an alert, even if another hold comes first.
     pub fn covering_silence(&self, topic: &str, alert: &Alert, now: Time) -> Option<Name> {
         let (silence, _until) = self.holds.silences.covering(&self.labels(topic, alert), now)?;
@@ -93,6 +108,20 @@ impl Alerting {
     /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
     pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &AlertKey)> {
         self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
+    }
+}
+
+impl GroupRecoveries {
+    /// The hold that delays the whole notification until a rejoin has finished.
+    pub fn hold(&self, integration: &Integration) -> Option<Hold> {
+        let waits_for_rejoin = if self.is_kept_open {
+            // A firing notification would reopen an incident that the other side has closed.
+            !self.has_new_recovery || integration.opens_incidents()
+        } else {
+            // The notification would list an alert as firing whose recovery the isolated member may have sent.
+            self.has_doubtful_alert && !self.has_unheld_alert
+        };
+        waits_for_rejoin.then_some(Hold::Unconfirmed)
     }
 }
 

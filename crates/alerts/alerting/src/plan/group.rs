@@ -11,8 +11,8 @@ pub(crate) use schedule::{flush_schedule, next_flush};
 pub(crate) use survey::{has_later_event, is_acknowledged};
 
 use super::{Context, Plan, Reason};
+use crate::Alerting;
 use crate::log::GroupKey;
-use crate::{Alerting, Hold};
 use model::Name;
 use routing::Integration;
 use survey::Survey;
@@ -21,6 +21,7 @@ pub(super) fn plan(
     state: &Alerting,
     topic: &Name,
     key: &GroupKey,
+    receiver_name: &str,
     integration: &Integration,
     context: Context<'_>,
 ) -> Plan {
@@ -36,15 +37,17 @@ pub(super) fn plan(
         return Plan { holds, awaited, ..Plan::nothing(reason) };
     };
 
-    if reason == Reason::Resolved && survey.recoveries_wait_for_rejoin(integration) {
-        holds.push(Hold::Unconfirmed);
+    if reason == Reason::Resolved
+        && let Some(hold) = survey.recoveries().hold(integration)
+    {
+        holds.push(hold);
         return Plan { holds, awaited, ..Plan::nothing(Reason::Held) };
     }
 
     let plan = if reason == Reason::Unwanted {
         context.at(due, reason, || survey.skip_recoveries(integration))
     } else {
-        context.at(due, reason, || survey.send(topic, key, reason))
+        context.at(due, reason, || survey.send(receiver_name, key, reason))
     };
     Plan { holds, awaited, ..plan }
 }

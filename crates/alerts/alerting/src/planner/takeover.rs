@@ -22,8 +22,8 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     let mut keys = Vec::new();
 
     for (key, entry) in state.log.of_receiver(receiver) {
-        let is_settled =
-            matches!(entry.kind(), EntryKind::Handler(KnownLevel::Current)) && entry.failure.is_none();
+        let is_settled = matches!(entry.kind(), EntryKind::Handler { has: KnownLevel::Current, .. })
+            && entry.failure.is_none();
         if !is_settled {
             keys.push(key.clone());
         }
@@ -96,7 +96,7 @@ fn earliest_notification(alert: &Alert, timing: &Timing, entry: &LogEntry) -> Ti
 /// Doubts the acknowledgements that were due without entering the log, so that the next alert opens another incident.
 fn due_acknowledgements(state: &Alerting, receiver: ReceiverId) -> Vec<(GroupKey, Listing)> {
     let mode = state.subscription(receiver).map(|subscription| subscription.mode);
-    if !matches!(mode, Some(DeliveryMode::Routed(integration)) if integration.send_acknowledged) {
+    if !matches!(mode, Some(DeliveryMode::Routed { integration, .. }) if integration.send_acknowledged) {
         return Vec::new();
     }
 
@@ -131,7 +131,7 @@ impl Candidate<'_> {
         let may_be_pruned =
             self.end.is_some_and(|end| state.log.receivers()[&group.receiver].pruned >= end.revision);
         let is_merged = entry.sent.is_some_and(|sent| sent.isolated);
-        let is_listed = entry.listing.as_ref().is_some_and(|listing| listing.get(fingerprint).is_some());
+        let is_listed = entry.listed_alert(fingerprint).is_some();
 
         !(may_be_pruned || is_merged || is_listed)
     }

@@ -6,7 +6,6 @@ use crate::plan::{Action, PlannedNotification, Reason};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::{Alert, AlertKey, Hold};
-use alert_types::ReceiverKind;
 use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::notification::{Occasion, Urgency};
 use model::{Identity, Level, TagSet};
@@ -14,7 +13,7 @@ use routing::{Integration, Notification};
 use std::sync::Arc;
 
 impl Survey<'_> {
-    pub fn send(&self, topic: &str, key: &GroupKey, reason: Reason) -> Action {
+    pub fn send(&self, receiver_name: &str, key: &GroupKey, reason: Reason) -> Action {
         let mut alerts = self.listing();
         let mut incident = self.entry.incident();
         if reason == Reason::Acknowledged {
@@ -32,7 +31,7 @@ impl Survey<'_> {
 
         let is_received = self.is_received();
         let notification = Notification {
-            receiver: ReceiverKind::of(topic).routed_name().unwrap_or(topic).into(),
+            receiver: receiver_name.into(),
             key: key.group.to_string(),
             labels: self.labels.clone(),
             alerts: shown.iter().map(|(_, listed)| (listed.key.event_key(), listed.alert.clone())).collect(),

@@ -106,25 +106,6 @@ impl Survey<'_> {
             && self.still_listed().all(|(listed, _)| is_acknowledged(self.state, listed))
     }
 
-    pub fn recoveries_wait_for_rejoin(&self, integration: &Integration) -> bool {
-        if self.is_kept_open() {
-            let has_new_recovery = self
-                .former
-                .values()
-                .any(|former| former.listed.is_confirmed && matches!(former.fate, Fate::Ended(_)));
-
-            // A firing notification would reopen an incident that the other side has closed.
-            return !has_new_recovery || integration.opens_incidents();
-        }
-
-        if self.has_unheld() {
-            return false;
-        }
-
-        // The notification would list an alert as firing whose recovery the isolated member may have sent.
-        self.still_listed().any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed))
-    }
-
     /// When a new alert has waited for `group_wait`. One that joins an open incident does not wait.
     fn ready_at(&self, alert: &Alert) -> Time {
         let since = self.context.plausible(alert.phase.since);

@@ -1,6 +1,7 @@
 //! Compares the alerts of a routed group with those that a receiver was last notified of.
 
 use crate::groups::{Group, GroupName};
+use crate::hold::GroupRecoveries;
 use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry, fingerprint};
 use crate::plan::Context;
 use crate::received::RECEIVED;
@@ -115,6 +116,23 @@ impl<'a> Survey<'a> {
         self.state.mode().is_isolated() && !self.has_firing()
     }
 
+    pub fn recoveries(&self) -> GroupRecoveries {
+        let has_new_recovery = self
+            .former
+            .values()
+            .any(|former| former.listed.is_confirmed && matches!(former.fate, Fate::Ended(_)));
+        let has_doubtful_alert = self
+            .still_listed()
+            .any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed));
+
+        GroupRecoveries {
+            is_kept_open: self.is_kept_open(),
+            has_new_recovery,
+            has_unheld_alert: self.has_unheld(),
+            has_doubtful_alert,
+        }
+    }
+
     /// Whether all alerts came through the Alertmanager API.
     pub fn is_received(&self) -> bool {
         self.current.values().all(|current| current.alert.source.is_received())
@@ -167,7 +185,7 @@ fn current_alerts<'a>(
         }
 
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now);
-        let listed = entry.listing.as_ref().and_then(|listing| listing.get(id));
+        let listed = entry.listed_alert(id);
         alerts.insert(id, CurrentAlert { key, alert, labels, hold, listed });
     }
     alerts
@@ -175,8 +193,8 @@ fn current_alerts<'a>(
 
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, now: Time) -> Fate<'a> {
     let key = &listed.key;
-    if state.awaits_backfill(&key.topic, &key.id) {
-        return Fate::Firing(Some(Hold::Unconfirmed));
+    if let Some(hold) = state.recovery_hold(key) {
+        return Fate::Firing(Some(hold));
     }
 
     let Some(alert) = state.topics.by_key(key) else { return fate_without_record(state, listed) };

@@ -38,7 +38,8 @@ pub(super) fn unrecorded(
     let mut found = Vec::new();
     for receiver in receivers {
         let Some(subscription) = state.subscription(*receiver) else { continue };
-        if !matches!(subscription.mode, DeliveryMode::Routed(integration) if integration.send_resolved) {
+        if !matches!(subscription.mode, DeliveryMode::Routed { integration, .. } if integration.send_resolved)
+        {
             continue;
         }
         for (key, _) in state.log.of_receiver(*receiver) {
