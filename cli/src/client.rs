@@ -256,7 +256,7 @@ impl Client {
     fn transport(&self, error: &reqwest::Error) -> ClientError {
         let server = self.server();
         let cause = root_cause(error);
-        let text = if cause.contains("certificate") {
+        let text = if is_untrusted(error) {
             format!(
                 "cannot trust {server}: {cause}; name its certificate or certificate authority with -caFile, or skip the check with -skipVerify"
             )
@@ -283,6 +283,24 @@ fn error_message(body: &[u8]) -> Option<String> {
     // The routes of Flux tasks set only `message`.
     let message = response.get("error").or(response.get("message"))?.as_str()?;
     (!message.is_empty()).then(|| message.to_owned())
+}
+
+/// True if the error, or one of its causes, is a failure to verify the server's certificate.
+fn is_untrusted(error: &(dyn std::error::Error + 'static)) -> bool {
+    if let Some(tls) = error.downcast_ref::<rustls::Error>() {
+        return matches!(
+            tls,
+            rustls::Error::InvalidCertificate(_)
+                | rustls::Error::InvalidCertRevocationList(_)
+                | rustls::Error::NoCertificatesPresented
+        );
+    }
+
+    // The `source` of an I/O error skips the error that it wraps.
+    if let Some(wrapped) = error.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
+        return is_untrusted(wrapped);
+    }
+    error.source().is_some_and(is_untrusted)
 }
 
 /// The message of the innermost error. The outer ones report only that a request failed.

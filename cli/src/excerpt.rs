@@ -25,7 +25,8 @@ impl Annotation {
 
     /// Finds the place in an error text of the server, `line N char M`; `None` if it has none.
     pub fn from_text(text: &str, script: &str) -> Option<Self> {
-        let (line, char, after) = place(text)?;
+        let diagnostic = tick::RemoteDiagnostic::decode(text)?;
+        let tick::Position { line, char } = diagnostic.position;
         let start: usize = script.split_inclusive('\n').take(line.checked_sub(1)?).map(str::len).sum();
         let this = script.get(start..)?.lines().next().unwrap_or("");
 
@@ -34,7 +35,7 @@ impl Annotation {
         let word =
             this[column..].find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(this.len() - column);
         let end = floor_up(this, column + word.max(1));
-        let message = after.strip_prefix(':').map_or(text, str::trim).to_owned();
+        let message = diagnostic.message.to_owned();
         Some(Annotation { span: start + column..start + end, message, help: None })
     }
 
@@ -85,19 +86,6 @@ fn without_colors(text: &str) -> String {
         plain.push_str(part.split_once('m').map_or(part, |(_, after)| after));
     }
     plain
-}
-
-/// `line N char M` in a text, and what follows it.
-fn place(text: &str) -> Option<(usize, usize, &str)> {
-    let (_, rest) = text.split_once("line ")?;
-    let (line, rest) = number(rest)?;
-    let (char, rest) = number(rest.strip_prefix(" char ")?)?;
-    Some((line, char, rest))
-}
-
-fn number(text: &str) -> Option<(usize, &str)> {
-    let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    Some((text[..end].parse().ok()?, &text[end..]))
 }
 
 /// The character boundary at or before `at`.

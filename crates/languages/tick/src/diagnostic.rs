@@ -6,7 +6,7 @@ use gofmt::quote;
 
 use crate::ast::Span;
 use crate::codes;
-use crate::source::{context, position};
+use crate::source::{Position, context, position};
 use crate::value::Value;
 
 /// Selects the form of the one-line text, as Kapacitor has several.
@@ -20,6 +20,9 @@ pub enum Kind {
     },
     /// Found by the evaluator. The text starts with `line N char M:`.
     Eval,
+    /// Like `Eval`, for a call of a user-defined function when none is configured. A host that configures them
+    /// differently from a server replaces the hint.
+    NoFunctions,
     /// Found by the evaluator, but Kapacitor's text has no position. The span still does.
     Plain,
 }
@@ -108,7 +111,9 @@ impl Diagnostic {
                 context(source, offset),
                 expected.iter().map(|token| quote(token)).collect::<Vec<_>>().join(","),
             ),
-            Kind::Eval => format!("line {} char {}: {}", place.line, place.char, self.message),
+            Kind::Eval | Kind::NoFunctions => {
+                format!("line {} char {}: {}", place.line, place.char, self.message)
+            }
             Kind::Plain => self.message.clone(),
         };
 
@@ -118,6 +123,32 @@ impl Diagnostic {
         }
         text
     }
+}
+
+/// An error in a script as the HTTP API reports it. Kapacitor's API has only the string of [`Diagnostic::one_line`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RemoteDiagnostic<'a> {
+    /// May lie outside of the script.
+    pub position: Position,
+    pub message: &'a str,
+}
+
+impl<'a> RemoteDiagnostic<'a> {
+    /// Returns `None` if the error has no position.
+    pub fn decode(text: &'a str) -> Option<Self> {
+        let (_, rest) = text.split_once("line ")?;
+        let (line, rest) = leading_number(rest)?;
+        let (char, rest) = leading_number(rest.strip_prefix(" char ")?)?;
+
+        // The parser puts the position in the middle of its message.
+        let message = rest.strip_prefix(':').map_or(text, str::trim);
+        Some(RemoteDiagnostic { position: Position { line, char }, message })
+    }
+}
+
+fn leading_number(text: &str) -> Option<(usize, &str)> {
+    let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    Some((text[..end].parse().ok()?, &text[end..]))
 }
 
 /// The message and the hint without the position, for logs that do not have the source.

@@ -27,7 +27,7 @@ mod suggest;
 mod token;
 mod value;
 
-pub use diagnostic::{Diagnostic, Kind};
+pub use diagnostic::{Diagnostic, Kind, RemoteDiagnostic};
 pub use evaluate::{Mode, ScriptInfo, VarInfo, evaluate};
 pub use format::{format, format_expr};
 pub use go::float_to_int;

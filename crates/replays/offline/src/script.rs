@@ -201,7 +201,7 @@ impl Script {
         let compiled = compile_with(program, task_type, &vars, Mode::Task, &settings, &handlers, &functions);
 
         compiled.map_err(|mut diagnostic| {
-            if diagnostic.help.as_ref().is_some_and(|help| help.starts_with("no user-defined function")) {
+            if diagnostic.kind == tick::Kind::NoFunctions {
                 diagnostic.help = Some(NO_FUNCTIONS.to_owned());
             }
             self.error(diagnostic)

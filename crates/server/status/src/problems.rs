@@ -8,7 +8,7 @@ mod isolation;
 mod members;
 pub mod services;
 mod tolerance;
-mod traffic;
+pub mod traffic;
 
 #[cfg(test)]
 mod tests;

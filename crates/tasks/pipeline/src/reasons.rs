@@ -9,6 +9,9 @@ pub const REASONS_MAX: usize = 16;
 /// All reasons beyond [`REASONS_MAX`] count as this one.
 const OTHERS: &str = "other reasons";
 
+/// A node's error reads `what failed: why`.
+const SEPARATOR: &str = ": ";
+
 /// Longest example, in bytes.
 const EXAMPLE_MAX: usize = 500;
 
@@ -23,6 +26,49 @@ pub struct Reason {
     pub at: Time,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReasonKind {
+    /// The point lacks a field or tag that the node reads.
+    MissingValue,
+    Other,
+}
+
+/// Members exchange reasons as strings in a released format, so their meaning is decoded here.
+impl Reason {
+    /// The most specific part of the last error.
+    pub fn detail(&self) -> &str {
+        if self.last.is_empty() { &self.what } else { &self.last }
+    }
+
+    /// The last error in full.
+    pub fn message(&self) -> String {
+        let separator = if self.last.is_empty() { "" } else { SEPARATOR };
+        format!("{}{separator}{}", self.what, self.last)
+    }
+
+    pub fn kind(&self) -> ReasonKind {
+        if self.detail().contains("missing") { ReasonKind::MissingValue } else { ReasonKind::Other }
+    }
+
+    /// The field or tag that the last point lacked, if the error quotes it.
+    pub fn missing_name(&self) -> Option<String> {
+        let message = self.message();
+        let name = match message.split_once("\" is missing") {
+            Some((before, _)) => before.rsplit('"').next(),
+            None => message.split_once("missing")?.1.split('"').nth(1),
+        };
+        name.map(str::to_owned)
+    }
+}
+
+/// Splits a node's error into what failed and why.
+pub(crate) fn split_error(message: &str) -> (&str, Option<&str>) {
+    match message.split_once(SEPARATOR) {
+        Some((what, why)) => (what, Some(why)),
+        None => (message, None),
+    }
+}
+
 /// The reasons of one node, in the order in which they were first met.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reasons(Vec<Reason>);
@@ -30,7 +76,8 @@ pub struct Reasons(Vec<Reason>);
 impl Reasons {
     /// Counts points. A message reads `what failed: why`.
     pub fn add(&mut self, message: &str, points: u64, at: Time) {
-        let (what, last) = message.split_once(": ").unwrap_or((message, ""));
+        let (what, why) = split_error(message);
+        let last = why.unwrap_or_default();
         self.note(Reason { what: cut(what).into(), points, last: cut(last).into(), at });
     }
 
@@ -43,6 +90,10 @@ impl Reasons {
 
     pub fn iter(&self) -> impl Iterator<Item = &Reason> {
         self.0.iter()
+    }
+
+    pub fn latest(&self) -> Option<&Reason> {
+        self.iter().max_by_key(|reason| reason.at)
     }
 
     fn note(&mut self, reason: Reason) {
@@ -84,6 +135,24 @@ mod tests {
         let counted: Vec<(&str, u64, &str, Time)> =
             both.iter().map(|r| (&*r.what, r.points, &*r.last, r.at)).collect();
         assert_eq!(counted, [("no field", 10, "\"b\" is missing", 12), ("no time", 2, "", 11)]);
+    }
+
+    #[test]
+    fn missing_values_are_decoded() {
+        for (message, kind, name) in [
+            ("failed: reference \"a\" is missing value", ReasonKind::MissingValue, Some("a")),
+            ("failed: missing value: \"b\"", ReasonKind::MissingValue, Some("b")),
+            ("tag c is missing from point", ReasonKind::MissingValue, None),
+            ("failed: \"d\" is not a number", ReasonKind::Other, None),
+        ] {
+            let mut reasons = Reasons::default();
+            reasons.add(message, 1, 0);
+
+            let reason = reasons.latest().unwrap();
+            assert_eq!(reason.message(), message);
+            assert_eq!(reason.kind(), kind, "{message}");
+            assert_eq!(reason.missing_name().as_deref(), name, "{message}");
+        }
     }
 
     #[test]

@@ -26,7 +26,7 @@ use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log};
 use crate::summary::{Activity, Records};
-use crate::task::{Failure, PANICKED, RestoredLevels, Task};
+use crate::task::{Failure, RestoredLevels, Task};
 use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -290,7 +290,7 @@ impl Shard {
             Err(panic) => {
                 // The effects of half an entry are of no use.
                 effects.truncate(before);
-                self.end_failed(at, Failure { why: why(&*panic), since: now });
+                self.end_failed(at, unwind_failure(&*panic, now));
             }
         }
 
@@ -420,11 +420,11 @@ pub(crate) fn merge_repeated_errors(logs: &mut Vec<Log>, first: usize) {
 }
 
 /// The reason why a task was unwound.
-fn why(panic: &(dyn std::any::Any + Send)) -> String {
+fn unwind_failure(panic: &(dyn std::any::Any + Send), since: Time) -> Failure {
     if let Some(TaskEnded(why)) = panic.downcast_ref() {
-        return why.clone();
+        return Failure { why: why.clone(), since };
     }
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-    format!("{PANICKED}{}", text.unwrap_or("no message"))
+    Failure::panicked(text.unwrap_or("no message"), since)
 }

@@ -46,10 +46,8 @@ impl NodeStats {
 
     /// The warning that the node `name` fails on every point, with its last error.
     pub fn failing_reason(&self, name: &str) -> Option<String> {
-        let reasons = self.reasons();
-        let Reason { what, last, .. } = reasons.iter().max_by_key(|reason| reason.at)?;
-        let separator = if last.is_empty() { "" } else { ": " };
-        Some(format!("{name} fails on all of its input: {what}{separator}{last}"))
+        let message = self.reasons().latest().map(Reason::message)?;
+        Some(format!("{name} fails on all of its input: {message}"))
     }
 
     /// Mean nanoseconds per message, of the sampled ones.

@@ -35,12 +35,24 @@ pub struct Failure {
 }
 
 /// The beginning of the reason if a node panicked.
-pub(crate) const PANICKED: &str = "node panicked: ";
+const PANICKED: &str = "node panicked: ";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// A node panicked, which is a bug in Farad.
+    Panic,
+    /// The task was stopped deliberately, for example at its memory limit.
+    Stopped,
+}
 
 impl Failure {
-    /// True for a bug of Farad. Otherwise the script asks for too much.
-    pub fn is_bug(&self) -> bool {
-        self.why.starts_with(PANICKED)
+    pub(crate) fn panicked(message: &str, since: Time) -> Failure {
+        Failure { why: format!("{PANICKED}{message}"), since }
+    }
+
+    /// The released encoding of a failure has no field for the kind, so it is a prefix of the reason.
+    pub fn kind(&self) -> FailureKind {
+        if self.why.starts_with(PANICKED) { FailureKind::Panic } else { FailureKind::Stopped }
     }
 }
 

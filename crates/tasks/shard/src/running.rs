@@ -14,7 +14,7 @@ use model::codec::Decoder;
 use model::{Identity, Time};
 use pipeline::Shard;
 use pipeline::node::{Effects, Request, Write};
-use pipeline::task::Failure;
+use pipeline::task::{Failure, FailureKind};
 use raft_log::{CommittedEntry, Content, Position, Proposal};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -409,7 +409,7 @@ impl RunningShard {
                 let task = &**task;
                 let shard = self.number;
                 let why = &failure.why;
-                if failure.is_bug() {
+                if failure.kind() == FailureKind::Panic {
                     tracing::error!(
                         task,
                         shard,

@@ -7,6 +7,7 @@ use pipeline::graph::GraphNode;
 use pipeline::node::needs::Source;
 use pipeline::nodes::alert::Alert;
 use pipeline::nodes::eval::Eval;
+use pipeline::reasons::ReasonKind;
 use pipeline::summary::Activity;
 use tick::ast::Span;
 
@@ -33,11 +34,6 @@ pub(super) fn before_shared_group(case: &Case<'_>, alert: usize) -> Option<Step>
     }
 
     sources().next().map(|source| walk.stop_at_or_above(source.node))
-}
-
-/// Members exchange the errors of nodes as strings in their statistics, so the type is recovered here.
-fn classify_error(message: &str) -> Stop {
-    if message.contains("missing") { Stop::MissingField } else { Stop::Error }
 }
 
 impl<'a> Walk<'a> {
@@ -160,8 +156,11 @@ impl<'a> Walk<'a> {
         let reasons = self.case.view.stats(self.case.task, node).reasons();
         let recent = reasons.iter().filter(|reason| reason.at >= period(self.case.at).start);
         let reason = recent.max_by_key(|reason| reason.at)?;
-        let why = if reason.last.is_empty() { &reason.what } else { &reason.last };
-        let stop = classify_error(why);
+        let why = reason.detail();
+        let stop = match reason.kind() {
+            ReasonKind::MissingValue => Stop::MissingField,
+            ReasonKind::Other => Stop::Error,
+        };
         if let (Stop::MissingField, Some(eval)) = (stop, self.node(node).downcast::<Eval>()) {
             let expressions =
                 Vec::from_iter(eval.results().map(|(_, expr)| tick::format_expr(expr))).join(", ");

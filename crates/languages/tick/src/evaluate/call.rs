@@ -5,7 +5,7 @@ use gofmt::quote;
 use super::Evaluator;
 use crate::ast::{Call, Expr, ExprKind, Ident, Link, Span};
 use crate::codes;
-use crate::diagnostic::Diagnostic;
+use crate::diagnostic::{Diagnostic, Kind};
 use crate::host::Arg;
 use crate::scope::TIME;
 use crate::suggest::did_you_mean;
@@ -102,12 +102,15 @@ impl Evaluator<'_> {
         let message = format!("no method or property {quoted} on {described}");
         if link == Link::Dynamic {
             let known = self.host.members(object, Link::Dynamic);
-            let help = if known.is_empty() {
-                "no user-defined function is configured: add a section [udf.functions.NAME]".to_owned()
-            } else {
-                format!("the configured user-defined functions are {}", known.join(", "))
-            };
-            return Err(Diagnostic::eval(codes::NO_MEMBER, name.span, message).with_help(help));
+            let mut diagnostic = Diagnostic::eval(codes::NO_MEMBER, name.span, message);
+            if known.is_empty() {
+                diagnostic.kind = Kind::NoFunctions;
+                let help = "no user-defined function is configured: add a section [udf.functions.NAME]";
+                return Err(diagnostic.with_help(help));
+            }
+
+            let help = format!("the configured user-defined functions are {}", known.join(", "));
+            return Err(diagnostic.with_help(help));
         }
 
         let names: Vec<String> =

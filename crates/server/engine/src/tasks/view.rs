@@ -12,7 +12,7 @@ use pipeline::graph::{DotView, GraphStats};
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reasons::Reason;
 use pipeline::stats::NodeStats;
-use pipeline::task::{Failure, Task};
+use pipeline::task::{Failure, FailureKind, Task};
 use shard::definition::Definition;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -122,7 +122,10 @@ impl TaskView {
             return stored.or_else(|| self.failing_reason()).unwrap_or_default();
         };
         let since = jiff::Timestamp::from_nanosecond(failure.since.into()).unwrap_or_default();
-        let report = if failure.is_bug() { "this is a bug in Farad, please report it; " } else { "" };
+        let report = match failure.kind() {
+            FailureKind::Panic => "this is a bug in Farad, please report it; ",
+            FailureKind::Stopped => "",
+        };
         format!(
             "{} (shard {shard}, since {since}); {report}disable and enable the task to resume",
             failure.why

@@ -14,6 +14,7 @@ use shard::clock::wall;
 use shard::entry::group;
 use status::MemberVersion;
 use status::gather::gathered;
+use status::problems::traffic::Rejection;
 use status::{
     ClusterError, ClusterStatus, GossipView, GroupView, MemberStatus, MemberView, Role, RpcView, ShardView,
     State,
@@ -250,12 +251,12 @@ impl Member {
     fn gossip_view(&self) -> GossipView {
         let stats = self.network.gossip_stats();
         let rejected = named([
-            ("wrong_key", stats.rejected_wrong_key),
-            ("wrong_cluster", stats.rejected_wrong_cluster),
-            ("malformed", stats.rejected_malformed),
-            ("other_version", stats.rejected_other_version),
-            ("too_old", stats.rejected_too_old),
-            ("twin", stats.rejected_twin),
+            (Rejection::WrongKey.key(), stats.rejected_wrong_key),
+            (Rejection::WrongCluster.key(), stats.rejected_wrong_cluster),
+            (Rejection::Malformed.key(), stats.rejected_malformed),
+            (Rejection::OtherVersion.key(), stats.rejected_other_version),
+            (Rejection::TooOld.key(), stats.rejected_too_old),
+            (Rejection::Twin.key(), stats.rejected_twin),
         ]);
 
         GossipView {
@@ -273,11 +274,11 @@ impl Member {
     fn rpc_view(&self) -> RpcView {
         let stats = self.network.server_stats();
         let rejected = named([
-            ("secret", stats.rejected_secret),
-            ("certificate", stats.rejected_certificate),
-            ("cluster", stats.rejected_cluster),
-            ("version", stats.rejected_version),
-            ("other", stats.rejected_other),
+            (Rejection::Secret.key(), stats.rejected_secret),
+            (Rejection::Certificate.key(), stats.rejected_certificate),
+            (Rejection::Cluster.key(), stats.rejected_cluster),
+            (Rejection::Version.key(), stats.rejected_version),
+            (Rejection::Other.key(), stats.rejected_other),
         ]);
         RpcView { rejected_lately: self.rpc_refusals.recent(&rejected), rejected }
     }

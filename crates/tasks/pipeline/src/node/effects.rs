@@ -2,6 +2,7 @@
 
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
+use crate::reasons::split_error;
 use model::{Event, Identity, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -208,10 +209,7 @@ impl Log {
     pub fn parts(&self) -> (&str, String) {
         let message = self.message.as_str();
         let mut pairs = String::new();
-        let (message, why) = match message.split_once(": ") {
-            Some((what, why)) if self.points > 0 => (what, Some(why)),
-            _ => (message, None),
-        };
+        let (message, why) = if self.points > 0 { split_error(message) } else { (message, None) };
 
         if let Some(why) = why {
             pair(&mut pairs, "err", why);

@@ -108,16 +108,11 @@ fn names(measurement: &Measurement) -> impl Iterator<Item = &str> {
     measurement.fields.keys().chain(measurement.tags.keys()).map(|name| &**name)
 }
 
-/// The node that fails on every point, and the name that its last error quotes. Members exchange a node's errors
-/// only as strings, so the name has to be parsed out.
+/// The node that fails on every point, and the name that its last error quotes.
 fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
     let node = evidence.view.failing_node()?;
-    let reason = evidence.view.stats(evidence.task, node).failing_reason("")?;
-    let name = match reason.split_once("\" is missing") {
-        Some((before, _)) => before.rsplit('"').next(),
-        None => reason.split_once("missing")?.1.split('"').nth(1),
-    };
-    Some((node, name?.to_owned()))
+    let name = evidence.view.stats(evidence.task, node).reasons().latest()?.missing_name()?;
+    Some((node, name))
 }
 
 /// True if two names differ in letter case, or by one typing error. Names that differ in a digit, such as `http_4xx` and
