@@ -4,10 +4,12 @@ use super::fixture::{Fixture, read_all, read_one};
 use api::{ClientLimits, Settings};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use limits::fair_queue::CLIENT;
 use serde_json::json;
 use std::pin::pin;
 use test_support::until_async;
 use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 
 async fn start(connections: usize, requests: u64) -> Fixture {
     let client_limits = ClientLimits { connections, requests };
@@ -58,14 +60,55 @@ async fn requests_too_many_are_refused() {
     assert!(server.points() >= 5);
 }
 
+fn define(id: &str, script: &str) -> String {
+    let dbrps = json!([{"db": "d", "rp": "r"}]);
+    json!({"id": id, "script": script, "dbrps": dbrps, "status": "enabled"}).to_string()
+}
+
+/// Sends a task's definition from a second client's address.
+async fn send_from_elsewhere(server: &Fixture, task: &str) -> TcpStream {
+    let length = task.len();
+    let request =
+        format!("POST /kapacitor/v1/tasks HTTP/1.1\r\nHost: x\r\nContent-Length: {length}\r\n\r\n{task}");
+    let mut stream = server.connect_elsewhere().await;
+    stream.write_all(request.as_bytes()).await.expect("sent");
+    stream
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn long_scripts_of_one_client_do_not_delay_another() {
+    // The engine's limits for one client.
+    const ADMITTED_MAX: usize = 4;
+    const REQUESTS_MAX: usize = 100;
+    let server = start(0, 0).await;
+
+    // These permits stand for long scripts. The flood cannot advance while they are held, however slow the disk is.
+    let mut permits = Vec::new();
+    for _ in 0..ADMITTED_MAX {
+        let permit = CLIENT.scope(server.address.ip(), server.engine.begin_change()).await;
+        permits.push(permit.expect("a permit"));
+    }
+
+    // The flood overflows the first client's queue.
+    let wrong = define("wrong", "stream|nothing()");
+    let mut flood: FuturesUnordered<_> =
+        (0..REQUESTS_MAX).map(|_| server.post("/kapacitor/v1/tasks", &wrong)).collect();
+    let refused = flood.next().await.expect("a response");
+    assert!(refused.text().contains("too many concurrent definitions"), "{}", refused.text());
+
+    let mut stream = send_from_elsewhere(&server, &define("good", "stream|from()|log()")).await;
+    let defined = read_one(&mut stream).await;
+    assert_eq!(defined.status, 200, "{}", defined.text());
+    assert!(server.engine.catalog().run("good").is_some(), "the task has not started");
+
+    drop(permits);
+    while flood.next().await.is_some() {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_is_compiled_before_the_backlog_of_another_client() {
     const SCRIPTS: usize = 60;
     let server = start(0, 0).await;
-    let define = |id: &str, script: &str| {
-        let dbrps = json!([{"db": "d", "rp": "r"}]);
-        json!({"id": id, "script": script, "dbrps": dbrps, "status": "enabled"}).to_string()
-    };
     let sums: String = (0..390).map(|row| format!("var b{row} = {}\n", ["1"; 250].join("+"))).collect();
     let wrong = define("wrong", &format!("{sums}stream|nothing()"));
     let mut flood: FuturesUnordered<_> =
@@ -73,13 +116,7 @@ async fn long_scripts_of_one_client_do_not_delay_another() {
     assert_eq!(flood.next().await.map(|response| response.status), Some(400));
 
     // This script is compiled and rejected too. A valid one would also wait for the disk, while the flood continues.
-    let short = define("short", "stream|nothing()");
-    let request = format!(
-        "POST /kapacitor/v1/tasks HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n{short}",
-        short.len()
-    );
-    let mut stream = server.connect_elsewhere().await;
-    stream.write_all(request.as_bytes()).await.expect("sent");
+    let mut stream = send_from_elsewhere(&server, &define("short", "stream|nothing()")).await;
     let mut defined = pin!(read_one(&mut stream));
     let mut completed = 1;
     let status = loop {
