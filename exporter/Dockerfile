@@ -4,6 +4,8 @@
 #   docker build -f exporter/Dockerfile --target runtime .                   all but the binary;
 #                                                                            deploy/docker/prebuilt.Dockerfile adds it
 #
+# `--build-arg BASE=IMAGE` selects another Debian-based image for the runtime stage.
+#
 # It runs as root, because Docker's socket belongs to root.
 
 ARG BASE=debian:bookworm-slim

@@ -4,6 +4,8 @@
 #   docker build -f deploy/docker/Dockerfile --target runtime .  all but the binaries;
 #                                                                prebuilt.Dockerfile adds them
 #
+# `--build-arg BASE=IMAGE` selects another Debian-based image for the runtime stage.
+#
 # The stages stand in this order because the classic builder makes all that stand before its target.
 
 ARG BASE=debian:bookworm-slim

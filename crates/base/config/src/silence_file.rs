@@ -11,7 +11,7 @@ pub const KEYS: [&str; 8] =
 const REQUIRED: [&str; 4] = ["matchers", "start", "duration", "every"];
 
 /// Returns the fields of the request that creates it, without the ID. An unknown key is an error: a misspelled `until`
-/// would silence alerts for good.
+/// would silence alerts indefinitely.
 pub fn read(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     let mut file = Document::from_yaml(text).map_err(|error| error.to_string())?;
     file.respell(|_| true);

@@ -147,11 +147,13 @@ pub fn silence(silence: &Silence, form: &Form, is_saved: bool) -> Markup {
             h1 { "Silence " (shown(&silence.id)) " " (state(silence.state)) }
             @if form.may_change { (action(silence)) }
         }
-        @if let (true, Some(Ok(matches))) = (is_saved, &form.preview.matches) {
-            p.notice role="status" {
-                "Saved. The silence matches "
-                @if matches.count == 0 { "no alerts" } @else { (plural(matches.count, "alert")) }
-                " now."
+        @if is_saved {
+            @if let Some(Ok(matches)) = &form.preview.matches {
+                p.notice role="status" {
+                    "Saved. The silence matches "
+                    @if matches.count == 0 { "no alerts" } @else { (plural(matches.count, "alert")) }
+                    " now."
+                }
             }
         }
         dl.properties {

@@ -6,7 +6,7 @@ use alerting::log::GroupKey;
 use alerting::plan::{LatestValues, Plan};
 use alerting::planner::{Attempt, Sender};
 use alerting::results::PlanResult;
-use alerting::{Alert, Alerting, Changes, Planner};
+use alerting::{Alert, Alerting, Changes, Hold, Planner};
 use catalog::{Catalog, Duty, MemberId};
 use handler::Deliverer;
 use model::Time;
@@ -61,9 +61,22 @@ impl Sender for Owner<'_> {
             group = &*key.group,
             action = plan.action.name(),
             reason = plan.reason.name(),
-            hold = plan.holds.first().map(tracing::field::debug),
+            hold = plan.holds.first().map(describe_hold),
             "notification decision"
         );
+    }
+}
+
+/// A hold and its cause, for the log.
+fn describe_hold(hold: &Hold) -> String {
+    match hold {
+        Hold::Acknowledged => "acknowledged".to_owned(),
+        Hold::Silenced(id) => format!("silenced by {id}"),
+        Hold::Inhibited(inhibitor) => format!("inhibited in category {}", inhibitor.category),
+        Hold::InhibitedByRule { rule, .. } => format!("inhibited by rule {} of inhibit_rules", rule + 1),
+        Hold::Muted(intervals) => format!("muted by {}", intervals.join(", ")),
+        Hold::Stopped(task) => format!("task {task} is stopped"),
+        Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
     }
 }
 

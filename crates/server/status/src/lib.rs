@@ -288,7 +288,7 @@ pub struct GroupView {
     pub applied: u64,
     /// Elections since the reporting member started.
     pub elections: u64,
-    /// The error that stopped the group on a member for good.
+    /// The error that permanently stopped the group on a member.
     pub fatal: Option<String>,
     /// Entries that each follower still misses, by UUID. Only the leader knows.
     pub lag: BTreeMap<String, u64>,

@@ -10,7 +10,7 @@ use raft_log::{CommittedEntry, Position};
 
 /// The state machine of one group.
 ///
-/// An error of [`Machine::apply`] or [`Machine::install`] stops the group for good (see
+/// An error of [`Machine::apply`] or [`Machine::install`] stops the group permanently (see
 /// [`super::Status::fatal`]), because an entry that cannot be applied must not be skipped.
 pub trait Machine: Send + Sync + 'static {
     /// Position of the saved state, or `None` if nothing is saved yet. Called once, at start.
