@@ -211,6 +211,31 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
 }
 
 #[test]
+fn a_new_cluster_is_ready_once_its_expected_members_vote_in_every_group() {
+    super::scene(async || {
+        for blocked_group in [0, u64::from(SHARDS)] {
+            let story = open_with(3, Sync::Always, None).await;
+            story.cluster.net.block_groups(blocked_group..=blocked_group, [3]);
+            let clients = story.clients.lock().clone();
+
+            tokio::time::sleep(HEALTHY_FOR * 2).await;
+            for client in &clients {
+                assert!(!is_ready(client).await, "{} with group {blocked_group} blocked", name(client.id));
+            }
+
+            story.cluster.net.heal();
+            for client in &clients {
+                until_async("readiness", async || is_ready(client).await).await;
+                let status = status(client).await;
+                assert_eq!(status.control.voters.len(), 3);
+                assert!(status.shards.iter().all(|shard| shard.group.voters.len() == 3), "{status:?}");
+            }
+            story.close().await;
+        }
+    });
+}
+
+#[test]
 fn round_trips_longer_than_the_heartbeat_interval_keep_the_quorum() {
     super::scene(async || {
         let (story, clients) = open().await;

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use shard::clock::wall;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use store::{Batch, DataDir, Family, State};
 use tokio::task::block_in_place;
 
@@ -24,13 +25,15 @@ const PROMISE: &[u8] = b"founder";
 pub struct Promise {
     state: Arc<State>,
     candidate: Mutex<Option<BootstrapCandidate>>,
+    /// This process has granted it, and so takes part in a bootstrap.
+    is_new: AtomicBool,
 }
 
 impl Promise {
     pub fn open(state: Arc<State>) -> Result<Promise, Error> {
         let candidate = state.get(Family::Raft, PROMISE)?.map(|bytes| wire::decode(&bytes));
         let candidate = candidate.transpose().map_err(Error::cluster)?;
-        Ok(Promise { state, candidate: Mutex::new(candidate) })
+        Ok(Promise { state, candidate: Mutex::new(candidate), is_new: AtomicBool::new(false) })
     }
 
     pub fn candidate(&self) -> Option<BootstrapCandidate> {
@@ -48,6 +51,7 @@ impl Promise {
         batch.put(Family::Raft, PROMISE, wire::encode(to));
         self.state.write(&batch, true).map_err(Failure::transient)?;
         *candidate = Some(to.clone());
+        self.is_new.store(true, Relaxed);
         Ok(())
     }
 
@@ -57,6 +61,7 @@ impl Promise {
         if candidate.as_ref() == Some(to) {
             self.state.delete_prefix(Family::Raft, PROMISE, true).map_err(Failure::transient)?;
             *candidate = None;
+            self.is_new.store(false, Relaxed);
         }
         Ok(())
     }
@@ -174,7 +179,7 @@ impl Member {
             std::fs::create_dir_all(empty.log_dir()).map_err(Failure::transient)?;
             let state = Arc::new(State::open(empty.state_dir()).map_err(Failure::transient)?);
             let founder = BootstrapCandidate { id, name: address.to_owned(), attempt: 0 };
-            Promise { state, candidate: Mutex::default() }.grant(&founder)?;
+            Promise { state, candidate: Mutex::default(), is_new: AtomicBool::new(false) }.grant(&founder)?;
             data_dir.replace_at_next_open().map_err(Failure::transient)
         };
 
@@ -207,6 +212,29 @@ impl Member {
             Ok(false) => block_in_place(|| self.promise.release(&candidate)),
             Ok(true) | Err(_) => Err(Failure::Transient(self.waiting_for())),
         }
+    }
+
+    /// Whether the cluster is new, and a group has fewer voters than both `bootstrap-expect` and its size. The setting says
+    /// nothing about an older cluster, or one that an operator has shrunk.
+    pub(super) fn awaits_initial_voters(&self) -> bool {
+        let catalog = self.catalog();
+        if !self.promise.is_new.load(Relaxed) || catalog.removed_members().next().is_some() {
+            return false;
+        }
+
+        let expected = self.options.bootstrap_expect;
+        if catalog.members().count() < expected {
+            return true;
+        }
+
+        let control = self.control.status();
+        if control.is_changing || control.voters.len() < expected.min(self.wanted_voters(&control).len()) {
+            return true;
+        }
+
+        let Some(wanted) = self.wanted_places() else { return true };
+        let sizes = wanted.iter().map(|(replicas, _leader)| replicas.len());
+        catalog.places().zip(sizes).any(|((_shard, place), size)| place.voters.len() < expected.min(size))
     }
 
     /// Explains to an operator why this member belongs to no cluster yet.

@@ -268,6 +268,13 @@ impl Member {
             return Some("this member does not vote in the control group yet".to_owned());
         }
 
+        if !is_isolated && self.awaits_initial_voters() {
+            let expected = self.options.bootstrap_expect;
+            return Some(format!(
+                "the cluster is new, and waits until {expected} of its members vote ([cluster] bootstrap-expect)"
+            ));
+        }
+
         // The catalog may not have the placement for a new member yet, so it is computed here.
         let Some(wanted) = self.wanted_places() else {
             return Some("the shards are not placed yet".to_owned());
