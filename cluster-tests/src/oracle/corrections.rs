@@ -66,7 +66,13 @@ impl<'d> Divergence<'d> {
     /// The cluster takes the level of the member that it merged last, which can be the one that is behind.
     fn explains_previous_level(&self, delivery: &Delivery) -> bool {
         let previous = &delivery.event["previousLevel"];
-        *previous == self.behind.event["level"] && *previous != delivery.event["level"]
+        let level = &delivery.event["level"];
+        if *level != self.behind.event["level"] {
+            return *previous == self.behind.event["level"];
+        }
+
+        // "If that level is unknown, the notification appears as a change from OK, or a recovery from CRITICAL."
+        *previous == if *level == "OK" { "CRITICAL" } else { "OK" }
     }
 }
 
@@ -193,6 +199,8 @@ mod tests {
             ("a level that nobody sent", "C@1 C@0 O@0 W", "I", "I"),
             ("not the other member's last level", "I@1 I@0 C@1 C@0 O@0 W", "I", "I"),
             ("the event's own level", "C@1 C@0 O@0 C2", "C", "C"),
+            ("a return to the other member's level", "C@1 C@0 W@0 C2", "OK", "W"),
+            ("a change from OK to a third level", "C@1 C@0 W@0 I", "OK", "OK"),
             ("the second event", "C@1 C@0 O@0 I W", "C", "C"),
             ("after the correction", "C@1 C@0 O@0 O-7 W", "C", "C"),
             ("before the rejoin", "C@1 C@0 O@0 W@0", "C", "C"),
