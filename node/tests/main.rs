@@ -25,6 +25,7 @@ mod prerequisites;
 mod references;
 mod repository;
 mod routing;
+mod stalls;
 mod subscriptions;
 mod support;
 mod surface;

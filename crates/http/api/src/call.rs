@@ -5,6 +5,7 @@ mod body;
 use crate::operations::Actor;
 use crate::query;
 use crate::reply::Reply;
+use crate::socket::Socket;
 use crate::state::Server;
 use auth::Client;
 use axum::body::Body;
@@ -60,6 +61,11 @@ impl Call {
             Ok(address) => engine::Client::new(address, None),
             Err(_) => engine::Client::new(self.address(), self.parts.extensions.get().cloned()),
         }
+    }
+
+    /// `None` on the ports of listeners.
+    pub(crate) fn socket(&self) -> Option<Socket> {
+        self.parts.extensions.get().copied()
     }
 
     /// Not decoded.

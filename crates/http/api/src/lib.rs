@@ -39,6 +39,7 @@ mod server;
 mod settings;
 pub mod silence_request;
 mod slots;
+mod socket;
 mod state;
 mod task_json;
 pub mod task_request;

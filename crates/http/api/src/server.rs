@@ -124,6 +124,7 @@ async fn shutdown_requested(stopped: &mut watch::Receiver<bool>) {
 
 async fn watch_health(server: Arc<Server>) {
     loop {
+        server.engine.note_progress();
         server.health.record_control_failures(server.engine.stats().control_failures);
         tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
     }

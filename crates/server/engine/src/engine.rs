@@ -5,6 +5,7 @@ use crate::ending::EndingTasks;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
+use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
 use catalog::{Catalog, Duty};
 use handler::Deliverer;
@@ -42,6 +43,7 @@ pub struct Engine {
     pub deliverer: Deliverer,
     pub(crate) builders: Builders,
     pub(crate) group_commit: Arc<GroupCommit>,
+    pub(crate) stalls: Arc<Stalls>,
     /// Serialises task changes.
     pub(crate) changing: tokio::sync::Mutex<()>,
     /// Serialises the definitions of handlers and Flux tasks.
@@ -140,6 +142,7 @@ impl Engine {
     pub async fn cluster_status(&self) -> ClusterStatus {
         let (mut status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
         status.problems.extend(reports.into_iter().flat_map(|(problems, _)| problems));
+        status.problems.extend(self.failing_receivers());
         status.problems.extend(self.trial_problem());
         status
     }

@@ -11,6 +11,7 @@ mod window;
 
 pub use clients::{Client, Connection};
 
+use crate::stalls::{Arrival, Stalls};
 use batch::Batch;
 use clients::{Clients, Pace};
 use futures::FutureExt;
@@ -61,6 +62,7 @@ impl Key {
 
 pub struct GroupCommit {
     membership: Arc<dyn Membership>,
+    stalls: Arc<Stalls>,
     window_max: Duration,
     in_flight: Arc<Semaphore>,
     /// The number of uncommitted small writes that had no window.
@@ -81,6 +83,8 @@ struct OpenBatch {
     bytes: u64,
     writes: u32,
     wait: Wait,
+    /// The arrival of the first write, if all writes are refused after a stall.
+    arrival: Option<Arrival>,
     submit: oneshot::Sender<Arc<ShardCommits>>,
     submitted: Shared<oneshot::Receiver<Arc<ShardCommits>>>,
 }
@@ -97,11 +101,18 @@ pub struct Request<'g> {
     group_commit: &'g GroupCommit,
     client: Option<Client>,
     pace: Pace,
+    /// Set if the write is refused after a stall.
+    pub arrival: Option<Arrival>,
     /// Whether the write counts in [`GroupCommit::concurrent`].
     is_counted: bool,
 }
 
 impl Request<'_> {
+    /// Whether the write must be refused because of a stall.
+    pub fn is_stale(&self) -> bool {
+        self.group_commit.is_stale(self.arrival)
+    }
+
     pub fn set_client(&mut self, client: Client) {
         self.pace = self.group_commit.clients.lock().pace(&client, Instant::now());
         self.client = Some(client);
@@ -133,7 +144,7 @@ pub enum Submission {
 }
 
 impl Submission {
-    /// `None` if the engine was dropped.
+    /// `None` if the engine was dropped, or the batch was discarded after a stall.
     pub async fn submitted(self) -> Option<Arc<ShardCommits>> {
         match self {
             Submission::Direct(submitted) => Some(submitted),
@@ -144,10 +155,15 @@ impl Submission {
 
 impl GroupCommit {
     /// Writes wait for at most `window_max`.
-    pub fn new(membership: Arc<dyn Membership>, window_max: Duration) -> Arc<GroupCommit> {
+    pub fn new(
+        membership: Arc<dyn Membership>,
+        stalls: Arc<Stalls>,
+        window_max: Duration,
+    ) -> Arc<GroupCommit> {
         let now = Instant::now();
         Arc::new(GroupCommit {
             membership,
+            stalls,
             window_max,
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             concurrent: AtomicUsize::new(0),
@@ -158,7 +174,7 @@ impl GroupCommit {
 
     /// Begins a write of an unknown client.
     pub fn request(&self) -> Request<'_> {
-        Request { group_commit: self, client: None, pace: Pace::Waiting, is_counted: false }
+        Request { group_commit: self, client: None, pace: Pace::Waiting, arrival: None, is_counted: false }
     }
 
     /// Submits a write whose body has `bytes` bytes, after those of earlier calls. `recycle` gets the buffers that a batch
@@ -180,7 +196,8 @@ impl GroupCommit {
             return Submission::Direct(self.write(points, identity, None));
         }
 
-        if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points)) {
+        if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points) || self.is_stale(open.arrival))
+        {
             self.flush(&mut state, None);
         }
 
@@ -189,7 +206,7 @@ impl GroupCommit {
             && state.open.is_none()
         {
             state.batches += 1;
-            state.open = Some(self.open(state.batches, &points, wait));
+            state.open = Some(self.open(state.batches, &points, wait, request.arrival));
         }
 
         let Some(open) = &mut state.open else {
@@ -201,6 +218,9 @@ impl GroupCommit {
         open.batch.add(points.lanes, identity.map(|(name, _)| name), recycle);
         open.writes += 1;
         open.bytes += bytes;
+        if request.arrival.is_none() {
+            open.arrival = None;
+        }
 
         let submitted = open.submitted.clone();
         let may_stay_open = match wait {
@@ -230,7 +250,13 @@ impl GroupCommit {
     }
 
     /// Opens a batch, and schedules its submission.
-    fn open(self: &Arc<Self>, number: u64, first: &Points, wait: Wait) -> OpenBatch {
+    fn open(
+        self: &Arc<Self>,
+        number: u64,
+        first: &Points,
+        wait: Wait,
+        arrival: Option<Arrival>,
+    ) -> OpenBatch {
         // A shard without a leader holds its permits, and must not slow the others much.
         let in_flight = self.in_flight.clone();
         let wait_max = self.window_max / 2;
@@ -254,12 +280,16 @@ impl GroupCommit {
 
         let (submit, submitted) = oneshot::channel();
         let batch = Batch::new(first.directories.clone());
-        OpenBatch { batch, bytes: 0, writes: 0, wait, submit, submitted: submitted.shared() }
+        OpenBatch { batch, bytes: 0, writes: 0, wait, arrival, submit, submitted: submitted.shared() }
     }
 
-    /// Submits the open batch. The lock keeps later writes behind it.
+    /// Submits the open batch, unless it is stale. The lock keeps later writes behind it.
     fn flush(&self, state: &mut State, permit: Option<OwnedSemaphorePermit>) {
-        let Some(OpenBatch { batch, writes, wait, submit, .. }) = state.open.take() else { return };
+        let Some(OpenBatch { batch, writes, wait, arrival, submit, .. }) = state.open.take() else { return };
+        if self.is_stale(arrival) {
+            return;
+        }
+
         if writes > 1 {
             match wait {
                 Wait::Window(_) => tracing::trace!(writes, "merged the writes of a window"),
@@ -269,6 +299,10 @@ impl GroupCommit {
 
         // All receivers may have been dropped.
         let _ = submit.send(self.write(batch.into_points(), None, permit.or_else(|| self.try_permit())));
+    }
+
+    fn is_stale(&self, arrival: Option<Arrival>) -> bool {
+        arrival.is_some_and(|arrival| self.stalls.has_delayed(arrival, Instant::now()))
     }
 
     fn try_permit(&self) -> Option<OwnedSemaphorePermit> {

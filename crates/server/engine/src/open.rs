@@ -6,6 +6,7 @@ use crate::engine::Engine;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
+use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
 use crate::{effect_requests, isolation, trial};
 use member::error::Error;
@@ -24,11 +25,13 @@ impl Engine {
         let data_dir = Arc::new(data_dir);
         let MemberParts { host, membership, cluster, threads, requests, reported } =
             member::open::open(options, &data_dir)?;
+        let stalls = Arc::new(Stalls::default());
         let engine = Arc::new_cyclic(|weak| Engine {
             weak: weak.clone(),
             scripts: ScriptQueue::new(host.options.memory),
             deliverer: host.replicated.deliverer.clone(),
-            group_commit: GroupCommit::new(membership.clone(), host.options.commit_window),
+            group_commit: GroupCommit::new(membership.clone(), stalls.clone(), host.options.commit_window),
+            stalls,
             host,
             membership,
             cluster,

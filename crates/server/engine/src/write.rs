@@ -2,8 +2,10 @@
 
 use crate::engine::Engine;
 use crate::group_commit::{Client, Key, Request};
+use crate::stalls::Arrival;
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
+use member::membership::Commit;
 use member::router::{Database, Lanes, Points};
 use parking_lot::Mutex;
 use shard::directory::InFlight;
@@ -11,11 +13,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use store::Position;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Longest time that a write waits until the member's catalog is up to date.
 const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
+
+/// The interval of checks on a write that waits for its commit.
+const COMMIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+const STALLED: &str = "this member was stalled while the write waited";
 
 /// The outcome of a write that was logged.
 #[derive(Clone, Copy, Debug)]
@@ -62,6 +69,11 @@ impl Engine {
             lacks_policy,
             waited: Duration::ZERO,
         }
+    }
+
+    /// Shows that the process is running. A user of [`Write::refuse_after_stall`] must call this every second.
+    pub fn note_progress(&self) {
+        self.stalls.note_progress(std::time::Instant::now());
     }
 
     /// Waits until writes can be routed. A member with a stale task list would silently lose points.
@@ -113,6 +125,13 @@ impl Write<'_> {
         self.request.set_client(client);
     }
 
+    /// Makes a cluster member refuse the write if it has waited during a stall. Only for clients that retry.
+    pub fn refuse_after_stall(&mut self, arrival: Arrival) {
+        if self.engine.cluster.is_some() {
+            self.request.arrival = Some(arrival);
+        }
+    }
+
     /// Counts the time that the client has waited for [`Engine::ready`] against the write timeout.
     pub fn count_wait(&mut self, waited: Duration) {
         self.waited = waited;
@@ -155,14 +174,16 @@ impl Write<'_> {
 
     /// Waits for queue capacity, then logs the points.
     async fn admit(&mut self) -> Result<Option<Position>, WriteError> {
-        let Engine { host, membership, group_commit, .. } = self.engine;
+        let Engine { host, group_commit, .. } = self.engine;
         let limit = host.options.write_timeout;
-        let deadline = tokio::time::Instant::now() + limit.saturating_sub(self.waited);
+        let deadline = Instant::now() + limit.saturating_sub(self.waited);
         self.wait_for_capacity(deadline).await?;
 
         let mut lanes: Lanes = self.builder.take().collect();
         let recorded = lanes.split_off(lanes.partition_point(|(lane, _)| *lane < host.options.shards));
         self.engine.drop_far_ahead(&mut lanes);
+
+        self.check_stall()?;
 
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = if lanes.is_empty() {
@@ -182,10 +203,12 @@ impl Write<'_> {
 
         let mut position = None;
         if let Some(submission) = submission {
-            let submitted = submission.submitted().await.ok_or(WriteError::Stopping)?;
+            let Some(submitted) = submission.submitted().await else {
+                self.check_stall()?;
+                return Err(WriteError::Stopping);
+            };
             for (shard, commit) in submitted.commits.iter().filter(|(shard, _)| shards.contains(shard)) {
-                let unconfirmed = |_| WriteError::Unconfirmed(limit, membership.explain_timeout(*shard));
-                position = timeout_at(deadline, commit.clone()).await.map_err(unconfirmed)??;
+                position = self.wait_for_commit(*shard, commit, deadline).await?;
             }
         }
 
@@ -193,7 +216,34 @@ impl Write<'_> {
         Ok(position)
     }
 
-    async fn wait_for_capacity(&self, deadline: tokio::time::Instant) -> Result<(), WriteError> {
+    fn check_stall(&self) -> Result<(), WriteError> {
+        if self.request.is_stale() { Err(WriteError::NotReady(STALLED.to_owned())) } else { Ok(()) }
+    }
+
+    async fn wait_for_commit(
+        &self,
+        shard: u32,
+        commit: &Commit,
+        deadline: Instant,
+    ) -> Result<Option<Position>, WriteError> {
+        let limit = self.engine.host.options.write_timeout;
+        loop {
+            let next_check = deadline.min(Instant::now() + COMMIT_CHECK_INTERVAL);
+            if let Ok(committed) = timeout_at(next_check, commit.clone()).await {
+                return committed;
+            }
+
+            // Dropping the commit keeps the points from being sent to the shard's next leader.
+            if self.request.is_stale() {
+                return Err(WriteError::Unconfirmed(limit, STALLED.to_owned()));
+            }
+            if next_check == deadline {
+                return Err(WriteError::Unconfirmed(limit, self.engine.membership.explain_timeout(shard)));
+            }
+        }
+    }
+
+    async fn wait_for_capacity(&self, deadline: Instant) -> Result<(), WriteError> {
         let host = &self.engine.host;
         // Loopback writes drain the queue, so waiting here would deadlock.
         let must_wait = !matches!(self.key, Some(Key::Sequence(_))) && !host.is_stopping();

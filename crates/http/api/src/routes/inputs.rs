@@ -7,6 +7,7 @@ use crate::body;
 use crate::call::Call;
 use crate::query;
 use crate::reply::{Content, Reply};
+use crate::socket::Socket;
 use engine::{Engine, WriteError};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
@@ -210,6 +211,7 @@ async fn ingest<T: Send>(
     packed: impl Fn(&[u8]) -> Result<EncodedBody<'_>, Error> + Send + Sync,
     parse: impl Fn(&[u8], &mut Lines<'_>) -> Result<T, Error> + Send + Sync,
 ) -> Result<(ConversionStats, T), Reply> {
+    let arrival = call.socket().and_then(Socket::arrival);
     let body = call.read_body(BODY_BYTES_MAX).await?;
     let bytes_max = call.body_length_max(BODY_BYTES_MAX);
 
@@ -251,6 +253,9 @@ async fn ingest<T: Send>(
     })?;
 
     write.set_client(call.writer());
+    if let Some(arrival) = arrival {
+        write.refuse_after_stall(arrival);
+    }
     if written.without_time == 0 {
         // Senders retry when a response is lost. If all points have times, an identical body is such a retry.
         write.name(&format!("{input} {:x}", xxh3_128(&body)));

@@ -10,10 +10,11 @@ use self::read::{Reader, Text};
 use crate::body::{self, BodyError};
 use crate::call::Call;
 use crate::reply::Reply;
+use crate::socket::Socket;
 use api_types::BASE;
 use engine::{WriteError, WriteReceipt};
 use files::EncodingError;
-use http::header::{CONTENT_ENCODING, EXPECT};
+use http::header::{CONTENT_ENCODING, EXPECT, USER_AGENT};
 use http::{HeaderName, StatusCode};
 use limits::budget::BudgetError;
 use line::{Precision, Summary};
@@ -27,6 +28,9 @@ const NOT_UTF8: &str =
 
 /// Identifies a write, so that it may be sent again.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+/// The user agent of InfluxDB's subscriptions. Without authentication, nothing else identifies them.
+const SUBSCRIPTION_AGENT: &str = "InfluxDBClient";
 
 /// The destination of a write, and the unit of its times.
 struct Destination {
@@ -171,6 +175,7 @@ async fn ingest(
     let Destination { db, rp, precision } = destination;
     let engine = call.server.engine.clone();
     let begun = Instant::now();
+    let arrival = call.socket().and_then(Socket::arrival);
 
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
@@ -180,6 +185,13 @@ async fn ingest(
         let mut write = engine.write(db, rp, *precision);
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
+
+        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
+        if let Some(arrival) = arrival
+            && !is_subscription(call)
+        {
+            write.refuse_after_stall(arrival);
+        }
 
         let name = call.header(IDEMPOTENCY_KEY);
         if !name.is_empty() {
@@ -211,6 +223,11 @@ async fn ingest(
         reader.plain(&mut call.body).await?;
     }
     target.finish().await
+}
+
+fn is_subscription(call: &Call) -> bool {
+    call.header(USER_AGENT) == SUBSCRIPTION_AGENT
+        || call.user().is_some_and(|user| &*user.name == engine::SUBSCRIBER)
 }
 
 /// Why points of new series are dropped.

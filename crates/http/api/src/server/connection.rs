@@ -5,6 +5,7 @@ use super::repoll::Repoll;
 use super::{HEADERS_FULL, dispatch, shutdown_requested};
 use crate::clients::Client;
 use crate::clients::header_memory::HeaderMemory;
+use crate::socket::Socket;
 use crate::state::Server;
 use crate::tls::{self, HANDSHAKE_MAX, Tls};
 use http::HeaderValue;
@@ -63,6 +64,13 @@ impl Incoming {
         });
     }
 
+    fn socket(&self) -> Option<Socket> {
+        match self {
+            Incoming::New(stream, _) => Some(Socket::of(stream)),
+            Incoming::Open(_) => None,
+        }
+    }
+
     /// Counts what goes over the wire. `None` if the client does not speak TLS where it must.
     async fn open(
         self,
@@ -96,6 +104,7 @@ pub async fn run(
     router: axum::Router,
     mut stopped: watch::Receiver<bool>,
 ) {
+    let socket = incoming.socket();
     let pulse = Arc::new(Pulse::default());
     let header_memory = server.clients.header_memory(&client);
     let opened = tokio::select! {
@@ -115,6 +124,10 @@ pub async fn run(
     let writes = engine::Connection::default();
     let service = service_fn(move |mut request: http::Request<_>| {
         request.extensions_mut().insert(writes.clone());
+        if let Some(socket) = socket {
+            request.extensions_mut().insert(socket);
+        }
+
         let server = server.clone();
         let router = router.clone();
         let running = (request_pulse.request(), header_memory.begin());

@@ -64,6 +64,9 @@ impl Sender {
                 backoff.reset();
             }
             tokio::time::sleep(backoff.fail()).await;
+
+            // After a stall, writes are abandoned at about the same time as the session ends.
+            unacked.retain(|write| !write.is_abandoned());
         }
     }
 

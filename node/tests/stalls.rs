@@ -1,0 +1,97 @@
+//! Writes that wait in the kernel while their server is paused.
+
+use crate::support::{LIMIT, Server, Site, until};
+use serde_json::{Value, json};
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// Longer than the shortest stall.
+const STALL: Duration = Duration::from_secs(6);
+
+const SCRIPT: &str = "stream|from().measurement('m')|cumulativeSum('v').as('sum')|httpOut('sum')";
+
+fn define_sum(server: &Server) {
+    let task = json!({"id": "t", "type": "stream", "dbrps": [{"db": "d", "rp": "r"}], "script": SCRIPT, "status": "enabled"});
+    let response = server.request("POST", "/kapacitor/v1/tasks", &task.to_string());
+    assert_eq!(response.status, 200, "{}", response.body);
+}
+
+/// The sum of all accepted values, which must be below a million. Call it once for each task.
+fn final_sum(server: &Server) -> f64 {
+    const MARKER: f64 = 1e6;
+    server.write("d", "r", &format!("m v={MARKER} 4000"));
+
+    let mut sum = 0.0;
+    until("the last point", || {
+        let body = server.request("GET", "/kapacitor/v1/tasks/t/sum", "").body;
+        let output: Value = serde_json::from_str(&body).unwrap_or_default();
+        sum = output["series"][0]["values"][0][1].as_f64().unwrap_or_default();
+        sum >= MARKER
+    });
+    sum - MARKER
+}
+
+/// Returns when all threads have stopped.
+fn pause(server: &Server) {
+    server.signal(libc::SIGSTOP);
+    until("the server to pause", || {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", server.pid())).expect("its threads");
+        let mut states =
+            threads.flatten().flat_map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+        states.all(|state| state.contains(") T "))
+    });
+}
+
+/// Sends a write, and leaves its connection open.
+fn send(site: &Site, agent: &str, body: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(("127.0.0.1", site.port())).expect("a connection");
+    let request = format!(
+        "POST /write?db=d&rp=r HTTP/1.1\r\nHost: localhost\r\nUser-Agent: {agent}\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).expect("sent");
+    stream
+}
+
+fn status(mut stream: TcpStream) -> u16 {
+    let mut start = *b"HTTP/1.1 000";
+    stream.set_read_timeout(Some(LIMIT)).expect("a timeout");
+    stream.read_exact(&mut start).expect("a response");
+    String::from_utf8_lossy(&start[9..]).parse().expect("a status")
+}
+
+#[test]
+fn a_member_refuses_the_writes_that_waited_during_its_stall_except_subscriptions() {
+    let sites = Site::cluster("", "shards = 1\n");
+    let members = [0, 1, 2].map(|at| sites[at].start_in(&[("KAPACITOR_HOSTNAME", &format!("m{at}"))], &[]));
+    for member in &members {
+        until("readiness", || member.request("GET", "/ready", "").status == 200);
+    }
+    define_sum(&members[0]);
+
+    pause(&members[0]);
+    let agent = send(&sites[0], "Telegraf", "m v=1 1");
+    let subscription = send(&sites[0], "InfluxDBClient", "m v=10 2");
+    sleep(STALL);
+    members[0].signal(libc::SIGCONT);
+
+    assert_eq!([agent, subscription].map(status), [503, 204]);
+    assert_eq!(final_sum(&members[0]), 10.0);
+}
+
+#[test]
+fn a_single_server_accepts_the_writes_that_waited_during_its_stall() {
+    let site = Site::new();
+    let server = site.start();
+    define_sum(&server);
+
+    pause(&server);
+    let agent = send(&site, "Telegraf", "m v=1 1");
+    sleep(STALL);
+    server.signal(libc::SIGCONT);
+
+    assert_eq!(status(agent), 204);
+    assert_eq!(final_sum(&server), 1.0);
+}
