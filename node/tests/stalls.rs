@@ -3,7 +3,7 @@
 use crate::support::{LIMIT, Server, Site, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{Shutdown, TcpStream};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -94,4 +94,53 @@ fn a_single_server_accepts_the_writes_that_waited_during_its_stall() {
 
     assert_eq!(status(agent), 204);
     assert_eq!(final_sum(&server), 1.0);
+}
+
+#[test]
+fn the_retry_of_a_write_whose_client_has_gone_counts_once() {
+    let site = Site::new();
+    let server = site.start();
+    define_sum(&server);
+
+    // Whether the server applies a closed request, and which attempt it reads first, varies from write to write.
+    let bodies: Vec<String> = (1..=20).map(|time| format!("m v=1 {time}")).collect();
+    pause(&server);
+    for body in bodies.iter().chain(&bodies) {
+        drop(send(&site, "Telegraf", body));
+    }
+
+    sleep(Duration::from_millis(200));
+    let retries: Vec<TcpStream> = bodies.iter().map(|body| send(&site, "Telegraf", body)).collect();
+    server.signal(libc::SIGCONT);
+
+    assert!(retries.into_iter().all(|retry| status(retry) == 204));
+    assert_eq!(final_sum(&server), 20.0);
+}
+
+#[test]
+fn identical_writes_that_got_responses_all_count() {
+    let site = Site::new();
+    let server = site.start();
+    define_sum(&server);
+
+    let mut half_closed = 0.0;
+    for time in 1..=20 {
+        let body = format!("m v=1 {time}");
+        pause(&server);
+        let mut stream = send(&site, "nc", &body);
+        stream.shutdown(Shutdown::Write).expect("half closed");
+        server.signal(libc::SIGCONT);
+
+        // The server may drop a half-closed request without a response.
+        let mut response = String::new();
+        let _ = stream.read_to_string(&mut response);
+        if response.starts_with("HTTP/1.1 204") {
+            half_closed += 1.0;
+        }
+
+        for _ in 0..2 {
+            assert_eq!(status(send(&site, "curl", &body)), 204);
+        }
+    }
+    assert_eq!(final_sum(&server), 40.0 + half_closed);
 }

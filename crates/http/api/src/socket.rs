@@ -1,8 +1,19 @@
 //! What the kernel knows about the connection of a request.
 
-use engine::Arrival;
-use std::os::fd::{AsRawFd, RawFd};
+use engine::{Arrival, Attempt};
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::time::{Duration, Instant};
+
+/// States of a connection, from `linux/tcp_states.h`.
+const TCP_ESTABLISHED: u8 = 1;
+const TCP_CLOSE: u8 = 7;
+
+/// A client that closes its side this long after its request has timed out, even if a proxy still reads the response.
+const CLIENT_TIMEOUT_MILLIS_MIN: u32 = 1000;
+
+/// Longest wait for a client that has closed its side to acknowledge or reset the response.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The TCP socket of a request. It is valid only while the request's handler runs, which the connection owns.
 #[derive(Clone, Copy)]
@@ -22,7 +33,31 @@ impl Socket {
             read,
             received: ago(info.tcpi_last_data_recv)?,
             earliest: ago(info.tcpi_last_data_sent)?,
+            is_closed: info.tcpi_state != TCP_ESTABLISHED,
         })
+    }
+
+    /// Ends an attempt according to whether its client gets the response. Call this just before the response is sent.
+    pub fn conclude(self, mut attempt: Attempt) {
+        let closed = self.info().filter(|info| info.tcpi_state != TCP_ESTABLISHED);
+        let Some(info) = closed else { return attempt.responded() };
+
+        // The last acknowledgement came with the client's FIN.
+        let waited_millis = info.tcpi_last_data_recv.saturating_sub(info.tcpi_last_ack_recv);
+        if info.tcpi_state == TCP_CLOSE || waited_millis >= CLIENT_TIMEOUT_MILLIS_MIN {
+            return drop(attempt);
+        }
+
+        // SAFETY: the socket is open while the handler runs.
+        let borrowed = unsafe { BorrowedFd::borrow_raw(self.0) };
+        let Ok(duplicate) = borrowed.try_clone_to_owned() else { return attempt.responded() };
+
+        attempt.expect_retry();
+        tokio::spawn(async move {
+            if is_response_acknowledged(duplicate).await {
+                attempt.responded();
+            }
+        });
     }
 
     fn info(self) -> Option<libc::tcp_info> {
@@ -42,4 +77,20 @@ impl Socket {
         };
         (result == 0).then_some(info)
     }
+}
+
+/// Distinguishes a half-closed connection from a closed one, whose peer resets it instead of acknowledging the response.
+async fn is_response_acknowledged(socket: OwnedFd) -> bool {
+    let deadline = Instant::now() + CLOSE_TIMEOUT;
+    let is_closing = || Socket::of(&socket).info().is_some_and(|info| info.tcpi_state != TCP_CLOSE);
+    while is_closing() && Instant::now() < deadline {
+        tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
+    }
+
+    let mut unacknowledged: libc::c_int = 0;
+    // SAFETY: the kernel writes one integer.
+    let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ, &raw mut unacknowledged) };
+
+    // The FIN counts as one byte.
+    result != 0 || unacknowledged <= 1
 }

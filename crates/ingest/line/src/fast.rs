@@ -20,7 +20,17 @@ pub(crate) struct Clock {
     pub(crate) precision: Precision,
     /// The time of lines that have none.
     pub(crate) now: Time,
+    pub(crate) has_used_now: bool,
     pub(crate) stamps: Stamps,
+}
+
+impl Clock {
+    /// The time of a line that has no timestamp.
+    #[inline]
+    pub(crate) fn default_time(&mut self) -> Time {
+        self.has_used_now = true;
+        self.now
+    }
 }
 
 /// Receives the values of a line.
@@ -146,7 +156,7 @@ pub(crate) fn check(line: &[u8], key_end: usize, clock: &mut Clock) -> Option<us
 fn rest<S: Sink>(line: &[u8], start: usize, clock: &mut Clock, sink: &mut S) -> Option<(Time, usize)> {
     let end = fields(line, start, sink)?;
     match line[end] {
-        b'\n' => Some((clock.now, end + 1)),
+        b'\n' => Some((clock.default_time(), end + 1)),
         _ => clock.stamps.read(line, end + 1, clock.precision),
     }
 }

@@ -57,7 +57,7 @@ impl Parser {
     pub fn new(precision: Precision, now: Time, limits: Limits) -> Parser {
         let now = precision.truncate(now);
         Parser {
-            clock: Clock { precision, now, stamps: Stamps::default() },
+            clock: Clock { precision, now, has_used_now: false, stamps: Stamps::default() },
             limits: Limits { line_bytes_max: limits.line_bytes_max.min(LINE_BYTES_MAX), ..limits },
             carry: Vec::new(),
             scan: LineScan::default(),
@@ -84,6 +84,11 @@ impl Parser {
     /// True if the write will be refused. Reading on would only lengthen the message.
     pub fn is_refused(&self) -> bool {
         self.fatal.is_some() || self.ordinal().is_none()
+    }
+
+    /// True if every line so far has had a timestamp.
+    pub fn has_all_timestamps(&self) -> bool {
+        !self.clock.has_used_now
     }
 
     /// True unless the last chunk ended within a line.
@@ -301,7 +306,8 @@ impl Parser {
         let key_end = known.map_or_else(|| new.as_ref().map_or(0, |key| key.end), |(_, end)| end);
 
         let range = strict::fields(line, key_end)?;
-        let time = strict::time(line, range.end, self.clock.precision)?.unwrap_or(self.clock.now);
+        let time =
+            strict::time(line, range.end, self.clock.precision)?.unwrap_or_else(|| self.clock.default_time());
         let fields = fields::split(&line[range])?;
 
         if let Some(ordinal) = self.ordinal() {

@@ -4,6 +4,7 @@ use crate::builders::Builders;
 use crate::ending::EndingTasks;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
+use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
@@ -44,6 +45,7 @@ pub struct Engine {
     pub(crate) builders: Builders,
     pub(crate) group_commit: Arc<GroupCommit>,
     pub(crate) stalls: Arc<Stalls>,
+    pub(crate) retries: Arc<Retries>,
     /// Serialises task changes.
     pub(crate) changing: tokio::sync::Mutex<()>,
     /// Serialises the definitions of handlers and Flux tasks.

@@ -138,6 +138,7 @@ pub struct ShardCommits {
 }
 
 /// A write that was submitted, or waits in a batch.
+#[derive(Clone)]
 pub enum Submission {
     Direct(Arc<ShardCommits>),
     Batched(Shared<oneshot::Receiver<Arc<ShardCommits>>>),

@@ -23,6 +23,7 @@ mod load_dir;
 mod open;
 mod overrides;
 mod pending;
+mod retries;
 mod routes;
 mod samples;
 mod script_queue;
@@ -56,6 +57,7 @@ pub use member::options::{
 };
 pub use member::trial::withheld;
 pub use member::{summaries, targets, task_stats, trends};
+pub use retries::Attempt;
 pub use script_queue::SCRIPT_BYTES_MAX;
 pub use shard::{clock, definition};
 pub use stalls::Arrival;

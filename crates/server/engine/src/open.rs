@@ -5,6 +5,7 @@ use crate::ending::EndingTasks;
 use crate::engine::Engine;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
+use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
@@ -31,6 +32,7 @@ impl Engine {
             scripts: ScriptQueue::new(host.options.memory),
             deliverer: host.replicated.deliverer.clone(),
             group_commit: GroupCommit::new(membership.clone(), stalls.clone(), host.options.commit_window),
+            retries: Retries::start(host.clone(), membership.clone(), stalls.clone()),
             stalls,
             host,
             membership,

@@ -19,6 +19,8 @@ pub struct Arrival {
     pub received: Instant,
     /// When the connection was opened, or its previous response was sent.
     pub earliest: Instant,
+    /// The client had already closed its side of the connection.
+    pub is_closed: bool,
 }
 
 #[derive(Default)]
@@ -78,7 +80,8 @@ mod tests {
             ("read late", 15, 15, 35, 35, true),
             ("a new request on an old connection", 10, 35, 35, 35, false),
         ] {
-            let arrival = Arrival { earliest: at(earliest), received: at(received), read: at(read) };
+            let arrival =
+                Arrival { earliest: at(earliest), received: at(received), read: at(read), is_closed: false };
             assert_eq!(stalls.has_delayed(arrival, at(now)), expected, "{what}");
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::engine::Engine;
 use crate::group_commit::{Client, Key, Request};
+use crate::retries::Attempt;
 use crate::stalls::Arrival;
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
@@ -41,6 +42,8 @@ pub struct Write<'e> {
     new_series: InFlight,
     key: Option<Key>,
     request: Request<'e>,
+    attempt: Option<&'e mut Attempt>,
+    precision: Precision,
     /// A hash of the database and the retention policy.
     destination: u64,
     /// The size of the body so far.
@@ -64,11 +67,18 @@ impl Engine {
             new_series: InFlight::default(),
             key: None,
             request: self.group_commit.request(),
+            attempt: None,
+            precision,
             destination: destination(db, rp),
             bytes: 0,
             lacks_policy,
             waited: Duration::ZERO,
         }
+    }
+
+    /// Begins an attempt, for [`Write::deduplicate_retry`].
+    pub fn attempt(&self, arrival: Arrival) -> Attempt {
+        Attempt::new(self.retries.clone(), arrival)
     }
 
     /// Shows that the process is running. A user of [`Write::refuse_after_stall`] must call this every second.
@@ -87,9 +97,13 @@ impl Engine {
     }
 }
 
-impl Write<'_> {
+impl<'e> Write<'e> {
     /// Parses a chunk of the body. Errors are returned by [`Self::finish`].
     pub fn feed(&mut self, chunk: &[u8]) {
+        if let Some(attempt) = &mut self.attempt {
+            attempt.feed(chunk);
+        }
+
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
         let known_keys = index.len();
@@ -117,6 +131,12 @@ impl Write<'_> {
     pub fn name(&mut self, name: &str) {
         // A retry may reach any member, so all must compute the same number.
         self.key = Some(Key::Name(xxh3_64_with_seed(name.as_bytes(), self.destination)));
+    }
+
+    /// Makes a write without a name count once if its client goes before the response and sends the same body again.
+    /// Call this before the first chunk.
+    pub fn deduplicate_retry(&mut self, attempt: &'e mut Attempt) {
+        self.attempt = Some(attempt);
     }
 
     /// Identifies the sender. Only the write of a client that is known to have paused waits for the commit window.
@@ -161,7 +181,12 @@ impl Write<'_> {
         };
 
         let counts = self.builder.counts_by_plan().collect();
-        let position = self.admit().await?;
+        let admitted = self.admit().await;
+        if let Some(attempt) = &mut self.attempt {
+            attempt.finished(&admitted);
+        }
+
+        let position = admitted?;
         let refused = self.count(counts);
 
         if let Some(position) = position
@@ -184,6 +209,7 @@ impl Write<'_> {
         self.engine.drop_far_ahead(&mut lanes);
 
         self.check_stall()?;
+        self.drop_committed(&mut lanes).await?;
 
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = if lanes.is_empty() {
@@ -203,6 +229,10 @@ impl Write<'_> {
 
         let mut position = None;
         if let Some(submission) = submission {
+            if let Some(attempt) = &mut self.attempt {
+                attempt.submitted(&submission, &shards);
+            }
+
             let Some(submitted) = submission.submitted().await else {
                 self.check_stall()?;
                 return Err(WriteError::Stopping);
@@ -216,12 +246,27 @@ impl Write<'_> {
         Ok(position)
     }
 
+    /// Drops the points of a retry that shards have committed with its original.
+    async fn drop_committed(&mut self, lanes: &mut Lanes) -> Result<(), WriteError> {
+        let Some(attempt) = &mut self.attempt else { return Ok(()) };
+        // A line without a timestamp is a new point each time.
+        if lanes.is_empty() || !self.parser.has_all_timestamps() {
+            return Ok(());
+        }
+
+        let committed = attempt.admit(xxh3_64_with_seed(&[self.precision as u8], self.destination)).await?;
+        lanes.retain(|(shard, _)| !committed.contains(shard));
+
+        // The write may have waited for its original.
+        self.check_stall()
+    }
+
     fn check_stall(&self) -> Result<(), WriteError> {
         if self.request.is_stale() { Err(WriteError::NotReady(STALLED.to_owned())) } else { Ok(()) }
     }
 
     async fn wait_for_commit(
-        &self,
+        &mut self,
         shard: u32,
         commit: &Commit,
         deadline: Instant,
@@ -239,6 +284,11 @@ impl Write<'_> {
             }
             if next_check == deadline {
                 return Err(WriteError::Unconfirmed(limit, self.engine.membership.explain_timeout(shard)));
+            }
+
+            // A client that times out may reach another member before this one notices that it has gone.
+            if let Some(attempt) = &mut self.attempt {
+                attempt.expect_retry();
             }
         }
     }

@@ -16,6 +16,7 @@ mod pressure;
 mod receivers;
 mod reload;
 mod restart;
+mod retries;
 mod series;
 mod side_effects;
 mod strangers;

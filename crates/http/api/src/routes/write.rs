@@ -176,6 +176,7 @@ async fn ingest(
     let engine = call.server.engine.clone();
     let begun = Instant::now();
     let arrival = call.socket().and_then(Socket::arrival);
+    let mut attempt = None;
 
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
@@ -196,6 +197,8 @@ async fn ingest(
         let name = call.header(IDEMPOTENCY_KEY);
         if !name.is_empty() {
             write.name(name);
+        } else if let Some(arrival) = arrival {
+            write.deduplicate_retry(attempt.insert(engine.attempt(arrival)));
         }
 
         let accept_partial = match dialect {
@@ -222,7 +225,14 @@ async fn ingest(
     } else {
         reader.plain(&mut call.body).await?;
     }
-    target.finish().await
+
+    let finished = target.finish().await;
+    if let Some(attempt) = attempt
+        && let Some(socket) = call.socket()
+    {
+        socket.conclude(attempt);
+    }
+    finished
 }
 
 fn is_subscription(call: &Call) -> bool {
