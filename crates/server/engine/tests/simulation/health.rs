@@ -218,7 +218,12 @@ fn a_new_cluster_is_ready_once_its_expected_members_vote_in_every_group() {
             story.cluster.net.block_groups(blocked_group..=blocked_group, [3]);
             let clients = story.clients.lock().clone();
 
-            tokio::time::sleep(HEALTHY_FOR * 2).await;
+            // A snapshot would pass the block.
+            for member in &story.members {
+                member.stop_forcing_checkpoints();
+            }
+
+            tokio::time::sleep(HEALTHY_FOR).await;
             for client in &clients {
                 assert!(!is_ready(client).await, "{} with group {blocked_group} blocked", name(client.id));
             }
