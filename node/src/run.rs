@@ -211,9 +211,9 @@ async fn serve(
         let heartbeat = Heartbeat::new(&config.farad.heartbeat_url, config.farad.heartbeat_interval)?;
         let backend = backend.clone();
         let gated = engine.clone();
-        engine
-            .host
-            .spawn(heartbeat.run(move || backend.accepts_writes(), move || gated.withholds_heartbeat()));
+        let watched = engine.clone();
+        let is_working = move || backend.accepts_writes() && !watched.has_lost_duties();
+        engine.host.spawn(heartbeat.run(is_working, move || gated.withholds_heartbeat()));
     }
 
     let (stop, stopped) = tokio::sync::watch::channel(false);

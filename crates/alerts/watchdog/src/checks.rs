@@ -12,53 +12,64 @@ use model::Level;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// Members that are down or have a full disk or failing replicas, and one finding for all shards that accept no writes.
+/// The findings for the problems in the status. Problems with the same alert share one finding.
 pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let mut shards = Vec::new();
-    for problem @ Problem { severity, what, advice, subject, .. } in problems {
-        let level = if *severity == Severity::Critical { Level::Critical } else { Level::Warning };
-        match subject {
-            Some(Subject::MemberDown(name)) => {
-                findings.push(Finding::new(
-                    FindingKind::MemberDown,
-                    &[("member", name)],
-                    level,
-                    what,
-                    advice,
-                ));
+    let mut causes: Vec<(StatusAlert<'_>, Vec<&Problem>)> = Vec::new();
+    for problem in problems {
+        for alert in alerts_for(problem) {
+            match causes.iter_mut().find(|(known, _)| *known == alert) {
+                Some((_, problems)) => problems.push(problem),
+                None => causes.push((alert, vec![problem])),
             }
-            Some(Subject::DiskFailure(name)) => {
-                findings.push(Finding::new(
-                    FindingKind::DiskFull,
-                    &[("member", name)],
-                    Level::Critical,
-                    what,
-                    advice,
-                ));
-            }
-            Some(Subject::ReplicasFailing(name)) => {
-                findings.push(Finding::new(
-                    FindingKind::ReplicaFailing,
-                    &[("member", name)],
-                    level,
-                    what,
-                    advice,
-                ));
-            }
-            Some(Subject::ShardsUnavailable) => shards.push(problem),
-            None => {}
         }
     }
 
-    if !shards.is_empty() {
-        let (what, advice): (Vec<&str>, Vec<&str>) =
-            shards.iter().map(|problem| (&*problem.what, &*problem.advice)).unzip();
-        let what = what.join("; ");
-        let advice = advice.join("; ");
-        findings.push(Finding::new(FindingKind::ShardsUnavailable, &[], Level::Critical, &what, &advice));
+    // A member that fails also reduces the redundancy, which needs no second alert.
+    if causes.iter().any(|(alert, _)| matches!(alert.tag, Some(("member", _)))) {
+        causes.retain(|(alert, _)| alert.kind != FindingKind::RedundancyReduced);
     }
-    findings
+
+    let findings = causes.into_iter().map(|(alert, problems)| {
+        let what: Vec<&str> = problems.iter().map(|problem| &*problem.what).collect();
+        let mut advice: Vec<&str> = problems.iter().map(|problem| &*problem.advice).collect();
+        advice.dedup();
+        Finding::new(alert.kind, alert.tag.as_slice(), alert.level, &what.join("; "), &advice.join("; "))
+    });
+    findings.collect()
+}
+
+/// The built-in alert that reports a problem of the status.
+#[derive(PartialEq)]
+struct StatusAlert<'p> {
+    kind: FindingKind,
+    tag: Option<(&'static str, &'p str)>,
+    level: Level,
+}
+
+fn alerts_for(problem: &Problem) -> Vec<StatusAlert<'_>> {
+    let Some(subject) = &problem.subject else { return Vec::new() };
+    let level = if problem.severity == Severity::Critical { Level::Critical } else { Level::Warning };
+    let of_cluster = |kind, level| StatusAlert { kind, tag: None, level };
+    let of_member = |kind, name, level| StatusAlert { kind, tag: Some(("member", name)), level };
+
+    match subject {
+        Subject::MemberDown(name) => vec![of_member(FindingKind::MemberDown, name, level)],
+        Subject::DiskFailure(name) => vec![of_member(FindingKind::DiskFull, name, Level::Critical)],
+        Subject::ReplicasFailing(name) => vec![of_member(FindingKind::ReplicaFailing, name, level)],
+        Subject::MembersStalled(names) => {
+            names.iter().map(|name| of_member(FindingKind::MemberStalled, name, Level::Critical)).collect()
+        }
+        Subject::ShardsUnavailable => vec![of_cluster(FindingKind::ShardsUnavailable, level)],
+        Subject::GroupStopped => vec![of_cluster(FindingKind::GroupStopped, level)],
+        // Replicas that are being copied must not page anybody.
+        Subject::RedundancyReduced => vec![of_cluster(FindingKind::RedundancyReduced, Level::Warning)],
+        Subject::ServiceUnusable(name) => {
+            vec![StatusAlert { kind: FindingKind::ServiceUnusable, tag: Some(("service", name)), level }]
+        }
+        // `receivers` reports the first. Nothing can be published without quorum: the member raises `isolated` itself, or
+        // else its heartbeat stops.
+        Subject::ReceiverFailing | Subject::NoQuorum => Vec::new(),
+    }
 }
 
 /// Enabled tasks that show an error.
@@ -210,7 +221,61 @@ pub fn series(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::status::{ClusterStatus, GroupView, MemberStatus, MemberView, ShardView, State};
+    use engine::status::{ClusterStatus, GroupView, MemberStatus, MemberView, ServiceView, ShardView, State};
+
+    /// The alerts and their levels after `change` to a healthy cluster of the members a, b and c.
+    fn alerts_after(change: impl FnOnce(&mut ClusterStatus)) -> Vec<String> {
+        let voters: Vec<String> = ["a", "b", "c"].map(str::to_owned).into();
+        let member =
+            |id: &String| MemberView { id: id.clone(), status: MemberStatus::Alive, ..MemberView::default() };
+        let members = voters.iter().map(member).collect();
+        let group = GroupView { leader: Some("a".to_owned()), voters, ..GroupView::default() };
+        let mut status = ClusterStatus {
+            state: State::Initialized,
+            members,
+            control: group.clone(),
+            shards: vec![ShardView { group, ..ShardView::default() }],
+            replication_factor: 3,
+            ..ClusterStatus::default()
+        };
+
+        change(&mut status);
+        let findings = cluster(&status.concluded().problems);
+        findings.iter().map(|finding| format!("{} {:?}", finding.id, finding.level)).collect()
+    }
+
+    #[test]
+    fn each_critical_cause_raises_one_alert() {
+        let stalled = ["member-stalled:member=b Critical"];
+        assert_eq!(alerts_after(|status| status.members[1].silent = true), stalled);
+        assert_eq!(alerts_after(|status| status.details.stalled = ["b".to_owned()].into()), stalled);
+
+        for (error, expected) in
+            [(engine::status::FLUSHES_HANG, stalled), ("no space", ["disk-full:member=b Critical"])]
+        {
+            let alerts = alerts_after(|status| {
+                status.details.stalled.insert("b".to_owned());
+                status.details.disk_failures.insert("b".to_owned(), error.to_owned());
+            });
+            assert_eq!(alerts, expected);
+        }
+
+        let alerts = alerts_after(|status| status.control.fatal = Some("b: I/O error".to_owned()));
+        assert_eq!(alerts, ["group-stopped Critical"]);
+
+        let slack = ServiceView { name: "slack".to_owned(), ..ServiceView::default() };
+        let alerts = alerts_after(|status| status.members[1].unusable_services.push(slack));
+        assert_eq!(alerts, ["service-unusable:service=slack Critical"]);
+    }
+
+    #[test]
+    fn planned_stops_and_rebalancing_are_warnings() {
+        let stopped = alerts_after(|status| status.members[1].status = MemberStatus::Left);
+        assert_eq!(stopped, ["member-down:member=b Warning"]);
+
+        let copying = alerts_after(|status| status.shards[0].group.voters.truncate(1));
+        assert_eq!(copying, ["redundancy-reduced Warning"]);
+    }
 
     #[test]
     fn missing_members_and_leaderless_shards_are_found() {
@@ -237,13 +302,13 @@ mod tests {
         let found: Vec<(&str, Level)> =
             findings.iter().map(|finding| (&*finding.id, finding.level)).collect();
         let expected = [
+            ("shards-unavailable", Level::Critical),
             ("member-down:member=k-b", Level::Critical),
             ("member-down:member=k-c", Level::Warning),
-            ("shards-unavailable", Level::Critical),
         ];
         assert_eq!(found, expected);
 
-        let message = &findings[2].message;
+        let message = &findings[0].message;
         assert!(
             message.contains("shard 2 is lost") && message.contains("shards 0 and 1 without a leader"),
             "{message}"

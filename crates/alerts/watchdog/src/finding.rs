@@ -22,10 +22,14 @@ pub enum FindingKind {
     SeriesRefused,
     ReceiverUnreachable,
     ReplicaFailing,
+    MemberStalled,
+    GroupStopped,
+    RedundancyReduced,
+    ServiceUnusable,
 }
 
 impl FindingKind {
-    const ALL: [FindingKind; 9] = [
+    const ALL: [FindingKind; 13] = [
         FindingKind::ReceiverUnreachable,
         FindingKind::ReplicaFailing,
         FindingKind::MemberDown,
@@ -35,6 +39,10 @@ impl FindingKind {
         FindingKind::ReceiverFailing,
         FindingKind::SubscriptionSilent,
         FindingKind::SeriesRefused,
+        FindingKind::MemberStalled,
+        FindingKind::GroupStopped,
+        FindingKind::RedundancyReduced,
+        FindingKind::ServiceUnusable,
     ];
 
     fn name(self) -> &'static str {
@@ -48,6 +56,10 @@ impl FindingKind {
             FindingKind::SeriesRefused => "series-refused",
             FindingKind::ReceiverUnreachable => "receiver-unreachable",
             FindingKind::ReplicaFailing => "replica-failing",
+            FindingKind::MemberStalled => "member-stalled",
+            FindingKind::GroupStopped => "group-stopped",
+            FindingKind::RedundancyReduced => "redundancy-reduced",
+            FindingKind::ServiceUnusable => "service-unusable",
         }
     }
 

@@ -30,7 +30,7 @@ impl Heartbeat {
         loop {
             ticks.tick().await;
             let result = if !is_working() {
-                Err("this server accepts no writes; see /health".to_owned())
+                Err("this server accepts no writes, or is stalled; see /health".to_owned())
             } else if is_withheld() {
                 Ok(())
             } else {

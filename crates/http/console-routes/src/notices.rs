@@ -3,7 +3,7 @@
 use super::tasks;
 use api::Server;
 use console_pages::frame::Notice;
-use engine::status::Severity;
+use engine::status::{Severity, Subject};
 use std::sync::Arc;
 
 /// Names in one notice.
@@ -13,7 +13,11 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let server = own.clone().for_reading();
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
 
-    let open = status.problems.iter().filter(|problem| !problem.is_informational);
+    // Failing receivers have a notice of their own.
+    let open = status
+        .problems
+        .iter()
+        .filter(|problem| !problem.is_informational && problem.subject != Some(Subject::ReceiverFailing));
 
     // Neither a trial nor another problem may hide the other.
     let trial = if own.engine.deliverer.gate().is_closed() { own.engine.trial_problem() } else { None };

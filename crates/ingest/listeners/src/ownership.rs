@@ -3,7 +3,8 @@
 
 use crate::Listeners;
 use effects::clusters::{NamedCluster, Subscriptions};
-use engine::status::{Problem, Severity};
+use engine::status::Problem;
+use engine::status::problems::format::warning;
 use futures::future::join_all;
 use influx::{Inventory, Responder, SUBSCRIPTION_PREFIX as PREFIX, address_of};
 use std::collections::BTreeSet;
@@ -186,8 +187,4 @@ pub(crate) fn dropped_subscriptions(influxdb: &str) -> Problem {
         ),
         "stop all members, or subscribe again with POST /kapacitor/v1/subscriptions",
     )
-}
-
-fn warning(what: String, advice: &str) -> Problem {
-    Problem::new(Severity::Warning, what, advice)
 }

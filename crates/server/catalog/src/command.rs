@@ -408,7 +408,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Replaces the list of members that cannot write to their disks. They keep their replicas, but own no duties.
+    /// Replaces the list of members that make no progress. They keep their replicas, but own no duties.
     SetStalled {
         members: BTreeSet<MemberId>,
     },

@@ -45,7 +45,7 @@ impl Catalog {
             && !self.roster.stalled.contains(&id)
     }
 
-    /// The members that run, but cannot write to their disks.
+    /// The members that run, but make no progress.
     pub fn stalled(&self) -> &BTreeSet<MemberId> {
         &self.roster.stalled
     }

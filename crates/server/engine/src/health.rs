@@ -1,7 +1,15 @@
 //! Health and readiness, for load balancers and orchestrators.
 
 use crate::engine::Engine;
-use status::{ClusterError, Health, ShardRecovery, State, StopCheck};
+use alert_types::ReceiverKind;
+use status::problems::services;
+use status::{ClusterError, Health, Problem, ShardRecovery, State, StopCheck};
+
+/// The status names a receiver that has failed for this long. A few retries are normal.
+const FAILING_SECONDS_MIN: i64 = 30;
+
+/// An outage of one service can affect the handlers of thousands of tasks.
+const FAILING_RECEIVERS_MAX: usize = 20;
 
 impl Engine {
     /// Whether this member accepts writes now.
@@ -20,6 +28,27 @@ impl Engine {
             health.warnings.push(format!("{}; {}", problem.what, problem.advice));
         }
         health
+    }
+
+    /// Whether other members do this member's work, because it is stalled. An isolated member works on its own.
+    pub fn has_lost_duties(&self) -> bool {
+        !self.is_isolated() && self.cluster.as_ref().is_some_and(|member| member.has_lost_duties())
+    }
+
+    /// The receivers of the routing tree and the handlers whose notifications keep failing.
+    pub(crate) fn failing_receivers(&self) -> Vec<Problem> {
+        let now = self.options().clock.wall();
+        let catalog = self.catalog();
+        let failing = catalog.alerting().health(now).into_iter().filter_map(|((topic, handler), health)| {
+            let error = health.retrying?;
+            let seconds = now.saturating_sub(health.since?) / 1_000_000_000;
+            let receiver = match ReceiverKind::of(topic).routed_name() {
+                Some(name) => format!("receiver {name}"),
+                None => format!("handler {topic}/{handler}"),
+            };
+            (seconds >= FAILING_SECONDS_MIN).then(|| services::failing(&receiver, seconds, error))
+        });
+        failing.take(FAILING_RECEIVERS_MAX).collect()
     }
 
     /// This server's state and cluster ID. A member has no cluster ID until it has joined.

@@ -9,7 +9,8 @@ use catalog::Command;
 use limits::{Backoff, Failure, transient};
 use member::wire::SettleStage;
 use model::{EventState, Level, Name};
-use status::{Problem, Severity};
+use status::Problem;
+use status::problems::format::warning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
@@ -160,6 +161,6 @@ impl Engine {
         } else {
             return None;
         };
-        Some(Problem::new(Severity::Warning, what, advice))
+        Some(warning(what, advice))
     }
 }

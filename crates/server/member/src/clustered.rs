@@ -5,6 +5,7 @@
 //! shard leader; [`backfill`] sends those accepted while isolated. [`bootstrap`] and [`join`] form the cluster,
 //! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
 //! peers. [`peers`] probes them and finds relays, [`health`] draws conclusions, and [`recovery`] restarts a lost shard.
+//! [`leases`] finds the members that make no progress, and [`duties`] gives their work to others.
 //! [`outdated`] deals with a cluster that is too old for a rolling upgrade. [`deliveries`] fails deliveries over to peers,
 //! [`late`] corrects those of a member that has vanished, [`repair`] replaces damaged replicas, and [`compaction`] purges the log.
 
@@ -16,6 +17,7 @@ mod checkpoint;
 mod checkpoint_tests;
 mod compaction;
 pub(crate) mod deliveries;
+mod duties;
 mod frames;
 pub mod gather;
 #[cfg(test)]
@@ -25,6 +27,7 @@ mod health;
 mod join;
 mod late;
 mod leadership;
+mod leases;
 mod machine;
 mod membership;
 mod outdated;
@@ -92,6 +95,7 @@ pub struct Member {
     network: Arc<dyn Network>,
     carrier: Arc<Relay>,
     observations: Mutex<health::Observations>,
+    duty_leases: Mutex<leases::DutyLeases>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
     senders: Vec<Arc<Sender>>,
     /// For the points that tasks write back, which always go to the cluster. Those of an isolated engine are not backfilled.
@@ -102,6 +106,8 @@ pub struct Member {
     caught_up: AtomicBool,
     /// When quorum was lost.
     lost: Mutex<Option<Instant>>,
+    /// When the disk was last seen failing, or else the start.
+    writable_since: Mutex<Instant>,
     /// False while writes must wait for another member's backfill.
     backfill_done: watch::Sender<bool>,
     write_target: watch::Sender<WriteTarget>,
@@ -202,10 +208,12 @@ impl Member {
             network,
             carrier,
             observations: Mutex::default(),
+            duty_leases: Mutex::default(),
             replicas: RwLock::default(),
             current: watch::Sender::new(false),
             caught_up: AtomicBool::new(false),
             lost: Mutex::default(),
+            writable_since: Mutex::new(Instant::now()),
             backfill_done: watch::Sender::new(true),
             write_target: watch::Sender::default(),
             isolated: watch::Sender::default(),

@@ -4,6 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The disk failure that a member reports when its disk hangs. Members compare this text.
+pub const FLUSHES_HANG: &str = "flushes do not complete";
+
 /// A member's ability to accept writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {
@@ -20,6 +23,8 @@ pub struct Details {
     pub awaited_upgrade: Option<String>,
     /// Shards that cannot regain quorum, because too many of their voters are no longer members.
     pub lost_shards: BTreeSet<u32>,
+    /// The members that have lost their duties, because they made no progress.
+    pub stalled: BTreeSet<String>,
     /// The error of each member that cannot write to its disk.
     pub disk_failures: BTreeMap<String, String>,
     /// For each member that has reported, the shards whose replicas would not work there. `None` is the control group.

@@ -6,7 +6,7 @@ mod health;
 pub mod problems;
 mod version;
 
-pub use health::{Details, Health, RecoverySource, ShardRecovery, StopCheck};
+pub use health::{Details, FLUSHES_HANG, Health, RecoverySource, ShardRecovery, StopCheck};
 pub use version::{ClusterVersion, MemberVersion};
 
 use schemars::JsonSchema;
@@ -92,7 +92,8 @@ pub struct Problem {
 }
 
 impl Problem {
-    pub fn new(severity: Severity, what: impl Into<String>, advice: impl Into<String>) -> Problem {
+    /// Private, so that [`problems::format::critical`] can require a subject.
+    fn new(severity: Severity, what: impl Into<String>, advice: impl Into<String>) -> Problem {
         Problem { severity, what: what.into(), advice: advice.into(), subject: None, is_informational: false }
     }
 
@@ -102,7 +103,7 @@ impl Problem {
 }
 
 /// The stable identity of a problem that the built-in topic reports. A problem's text changes while the problem
-/// persists.
+/// persists. Every critical problem has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// The member with this name is down or stopped.
@@ -113,6 +114,18 @@ pub enum Subject {
     ReplicasFailing(String),
     /// Shards are lost or have no leader.
     ShardsUnavailable,
+    /// The members with these names count as alive, but do not respond or make no progress.
+    MembersStalled(Vec<String>),
+    /// An error has stopped a Raft group on a member.
+    GroupStopped,
+    /// Groups tolerate fewer failures than the number of members allows.
+    RedundancyReduced,
+    /// The settings of the service with this name keep it from sending.
+    ServiceUnusable(String),
+    /// The notifications of a receiver keep failing.
+    ReceiverFailing,
+    /// A member is not part of a working cluster.
+    NoQuorum,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -31,6 +31,7 @@ const RULES: &[Rule] = &[
     members::missing,
     members::silent,
     members::disks,
+    members::stalled,
     members::replicas,
     tolerance::control,
     members::relays,

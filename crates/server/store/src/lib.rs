@@ -10,6 +10,7 @@
 pub mod data_dir;
 mod error;
 mod files;
+mod flushes;
 pub mod format;
 pub mod log;
 pub mod marks;
@@ -18,6 +19,7 @@ pub mod state;
 pub use data_dir::DataDir;
 pub use error::{Error, Result};
 pub use files::free_bytes;
+pub use flushes::Flushes;
 pub use format::Format;
 pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, Sync, TornTail};
 pub use marks::{Mark, Marks};

@@ -51,6 +51,7 @@ use self::supply::Supply;
 use self::sync::Syncer;
 use self::writer::{LogContext, Writer};
 use crate::error::{Error, Result};
+use crate::flushes::Flushes;
 
 /// When appended bytes are flushed to disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -381,6 +382,10 @@ impl Log {
             pending_bytes,
             ..self.context.counters.read()
         }
+    }
+
+    pub fn flushes(&self) -> &Flushes {
+        &self.context.disk.flushes
     }
 
     /// Simulates a power failure: what is not flushed by now is gone once the log is dropped. Until then every

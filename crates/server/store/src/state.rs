@@ -22,6 +22,7 @@ pub use self::batch::{Batch, Family};
 pub use self::simulated::SimulatedFaults;
 use crate::error::{Error, Result};
 use crate::files;
+use crate::flushes::Flushes;
 
 /// An open RocksDB. Usable from any number of threads; dropping it closes the files.
 pub struct State {
@@ -32,6 +33,7 @@ pub struct State {
     full: AtomicBool,
     /// RocksDB's first report of a damaged file.
     damage: Mutex<Option<String>>,
+    flushes: Flushes,
     simulated: SimulatedFaults,
 }
 
@@ -52,7 +54,14 @@ impl State {
         files::create_own_dir(&path)?;
         let db = Mutex::new(Some(Arc::new(open_db(&path, false)?)));
         let simulated = SimulatedFaults::new(&path);
-        Ok(State { path, db, full: AtomicBool::new(false), damage: Mutex::default(), simulated })
+        Ok(State {
+            path,
+            db,
+            full: AtomicBool::new(false),
+            damage: Mutex::default(),
+            flushes: Flushes::default(),
+            simulated,
+        })
     }
 
     /// Returns the database, and reopens it first if an earlier attempt failed.
@@ -128,11 +137,16 @@ impl State {
             }
         }
 
-        if durable {
-            self.simulated.flushing();
-        }
+        let write = || {
+            if durable {
+                self.simulated.flushing();
+            }
+            if skips_log { write_tables(&db, writes) } else { write_logged(&db, writes, durable) }
+        };
 
-        let written = if skips_log { write_tables(&db, writes) } else { write_logged(&db, writes, durable) };
+        // A large batch takes long on a healthy disk too.
+        let is_tracked = durable && bytes < options::UNLOGGED_BYTES_MIN;
+        let written = if is_tracked { self.flushes.track(write) } else { write() };
         let written = written.map_err(|error| self.failed("write to", bytes, error));
         drop(db);
         match written {
@@ -232,8 +246,10 @@ impl State {
     /// # Errors
     /// As [`State::write`].
     pub fn flush(&self) -> Result<()> {
-        self.simulated.flushing();
-        self.db()?.flush_wal(true).map_err(|error| translate("flush", &self.path, 0, error))?;
+        self.flushes.track(|| {
+            self.simulated.flushing();
+            self.db()?.flush_wal(true).map_err(|error| translate("flush", &self.path, 0, error))
+        })?;
         self.simulated.flushed();
         Ok(())
     }
@@ -247,6 +263,10 @@ impl State {
         let db = self.db()?;
         let copied = Checkpoint::new(&db).and_then(|checkpoint| checkpoint.create_checkpoint(to));
         copied.map_err(|error| translate("copy", &self.path, 0, error))
+    }
+
+    pub fn flushes(&self) -> &Flushes {
+        &self.flushes
     }
 
     /// Faults for simulations to inject.

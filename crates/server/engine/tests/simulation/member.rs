@@ -119,6 +119,14 @@ impl Client {
         });
     }
 
+    /// Blocks every flush without an error, until the disk is released or the member is killed.
+    pub fn set_disk_hung(&self, is_hung: bool) {
+        self.with_disk(|log, state| {
+            log.flushes().set_hung(is_hung);
+            state.flushes().set_hung(is_hung);
+        });
+    }
+
     /// Changes how the disk behaves until the member is killed.
     pub fn with_disk(&self, change: impl FnOnce(&Log, &State)) {
         if let Some(engine) = self.engine.upgrade() {
@@ -239,8 +247,11 @@ impl Member {
             log.power_off();
         }
 
-        // Its threads wait for space, and must end.
-        engine.disk().1.simulated().is_full.store(false, Relaxed);
+        // Its threads wait for the disk, and must end.
+        let (log, state) = engine.disk();
+        state.simulated().is_full.store(false, Relaxed);
+        state.flushes().set_hung(false);
+        log.flushes().set_hung(false);
         Some(engine)
     }
 

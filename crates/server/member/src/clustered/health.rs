@@ -2,14 +2,14 @@
 //! be stopped.
 
 use super::Member;
-use super::peers::{PROBE_INTERVAL, Report};
+use super::peers::{CONTROL_GROUP, PROBE_INTERVAL, Report};
 use super::replica::GroupReplica;
 use crate::membership::WriteTarget;
 use catalog::{MemberStatus, ShardPlace};
 use cluster::MemberId;
 use cluster::raft::Status;
 use status::problems::format::{list, shard_list};
-use status::{ClusterError, ClusterStatus, Details, GroupView, Health, StopCheck};
+use status::{ClusterError, ClusterStatus, Details, FLUSHES_HANG, GroupView, Health, StopCheck};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,8 +18,12 @@ use std::time::{Duration, Instant};
 const AVAILABLE_FOR: Duration = PROBE_INTERVAL.saturating_mul(4);
 
 const FAILOVER_MAX: Duration = Duration::from_secs(5);
-/// A leader that has applied none of its waiting entries for this long does not accept points.
+
+/// A replica that has applied none of its waiting entries for this long makes no progress.
 const STUCK_AFTER: Duration = Duration::from_secs(1);
+
+/// A disk that completes no flush for this long has failed. A slow one may take 3 seconds for each.
+const HUNG_AFTER: Duration = Duration::from_secs(7);
 
 #[derive(Default)]
 pub(super) struct Observations {
@@ -27,7 +31,7 @@ pub(super) struct Observations {
     reports: BTreeMap<MemberId, Report>,
     /// When a leader last accepted points for each shard.
     accepted: BTreeMap<u32, Instant>,
-    /// For each led shard with unapplied entries: its applied index, and since when it has had that.
+    /// For the control group and each led shard, if it has unapplied entries: its applied index, and since when it has had that.
     waiting: BTreeMap<u32, (Option<u64>, Instant)>,
     lost: BTreeSet<u32>,
     /// This member has had all its replicas, up to date, since it started.
@@ -76,25 +80,38 @@ impl Member {
             place.voters.contains(&self.me()) && replicas.iter().all(|(replica, _)| replica.shard != *shard)
         };
         report.catching_up.extend(self.catalog().places().filter(is_closed).map(|(shard, _)| shard));
+
+        let control = self.control.status();
+        let has_backlog = control.applied_index < control.commit_index;
+        if self.is_stuck(CONTROL_GROUP, &control, has_backlog) || !is_current {
+            report.catching_up.push(CONTROL_GROUP);
+        }
         report
     }
 
     fn accepts_points(&self, replica: &GroupReplica, status: &Status) -> bool {
         let is_open =
             status.leads() && status.confirmed_leader().is_some() && replica.intake.accepts_points();
+        let has_backlog = is_open && status.applied_index < status.last_index;
+        let is_stuck = self.is_stuck(replica.shard, status, has_backlog);
+        if has_backlog { !is_stuck } else { is_open && status.stalled.is_none() }
+    }
+
+    /// Samples the applied index of a replica, and returns whether it has stopped advancing through a backlog.
+    fn is_stuck(&self, shard: u32, status: &Status, has_backlog: bool) -> bool {
         let waiting = &mut self.observations.lock().waiting;
-        if !is_open || status.applied_index >= status.last_index {
-            waiting.remove(&replica.shard);
-            return is_open && status.stalled.is_none();
+        if !has_backlog {
+            waiting.remove(&shard);
+            return false;
         }
 
         let now = Instant::now();
-        let (applied, since) = waiting.entry(replica.shard).or_insert((status.applied_index, now));
+        let (applied, since) = waiting.entry(shard).or_insert((status.applied_index, now));
         if *applied != status.applied_index {
             *applied = status.applied_index;
             *since = now;
         }
-        since.elapsed() < STUCK_AFTER
+        since.elapsed() >= STUCK_AFTER
     }
 
     /// Why this member cannot write to its disk.
@@ -102,6 +119,22 @@ impl Member {
         let stalled = self.groups.all().iter().find_map(cluster::raft::Group::stalled);
         stalled
             .or_else(|| self.host.recovery.state.is_full().then(|| "no space left for the state".to_owned()))
+            .or_else(|| self.is_disk_hung().then(|| FLUSHES_HANG.to_owned()))
+    }
+
+    /// How long this member has been waiting for its disk to complete a flush.
+    pub(super) fn flush_wait(&self) -> Duration {
+        let recovery = &self.host.recovery;
+        recovery.log.flushes().waited().max(recovery.state.flushes().waited())
+    }
+
+    fn is_disk_hung(&self) -> bool {
+        self.flush_wait() >= HUNG_AFTER
+    }
+
+    /// `None` if the member did not respond to its last probe.
+    pub(super) fn report_of(&self, id: MemberId) -> Option<Report> {
+        self.observations.lock().reports.get(&id).cloned()
     }
 
     /// `None` means that the member did not respond.
@@ -116,14 +149,15 @@ impl Member {
         observations.reports.insert(id, report);
     }
 
-    /// False if the member has reported that it should not lead.
+    /// False if the member is stalled, or has reported that it should not lead.
     pub(super) fn is_fit_to_lead(&self, id: MemberId) -> bool {
-        self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
+        !self.is_stalled(id) && self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
     /// Whether the member has reported that it could serve the shard immediately.
     pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
-        self.observations.lock().reports.get(&id).is_some_and(|report| report.works(Some(shard)))
+        !self.is_stalled(id)
+            && self.observations.lock().reports.get(&id).is_some_and(|report| report.works(Some(shard)))
     }
 
     /// Whether no leader has accepted points for the shard for longer than a failover takes.
@@ -132,7 +166,7 @@ impl Member {
     }
 
     /// The members that have reported that they cannot write.
-    pub(super) fn members_with_disk_failure(&self) -> BTreeSet<MemberId> {
+    fn members_with_disk_failure(&self) -> BTreeSet<MemberId> {
         let reports = &self.observations.lock().reports;
         reports.iter().filter(|(_, report)| report.disk_failure.is_some()).map(|(id, _)| *id).collect()
     }
@@ -186,6 +220,7 @@ impl Member {
 
         let mut details = Details {
             lost_shards,
+            stalled: self.catalog().stalled().iter().map(|id| self.uuid_of(*id)).collect(),
             returned_empty: self.returned_empty(),
             awaited_upgrade: self.awaited_upgrade(),
             ..Details::default()
@@ -218,7 +253,10 @@ impl Member {
     /// Whether this member accepts writes for the cluster now.
     pub fn health(&self) -> Health {
         let mut health = Health { failures: Vec::new(), warnings: self.disk_failures() };
-        if self.no_quorum().is_some() || !*self.current.borrow() {
+        if self.is_disk_hung() {
+            // Its Raft groups block, so it cannot follow their leaders either.
+            health.failures.push(format!("this member cannot write to its disk: {FLUSHES_HANG}"));
+        } else if self.no_quorum().is_some() || !*self.current.borrow() {
             health.failures.push(self.why_not_current());
         } else {
             let unavailable = self.unavailable_shards();
@@ -233,6 +271,10 @@ impl Member {
             if !leaderless.is_empty() {
                 reasons.push(format!("no leader accepts points for {}", shard_list(&leaderless)));
             }
+        }
+
+        if self.has_lost_duties() && !*self.isolated.borrow() {
+            health.warnings.push("this member is stalled: other members have its duties".to_owned());
         }
 
         if !*self.backfill_done.borrow() || matches!(*self.write_target.borrow(), WriteTarget::Paused) {
@@ -288,7 +330,7 @@ impl Member {
                 return false;
             };
             // Nobody can catch up with a shard that has no quorum, and the other shards need this member.
-            let has_quorum = has_majority(&place.voters, |id| self.catalog().is_available(id));
+            let has_quorum = has_majority(&place.voters, |id| id == me || self.catalog().is_available(id));
             self.replica(*shard).is_some() && (is_isolated || !has_quorum || report.is_up_to_date(*shard))
         };
 

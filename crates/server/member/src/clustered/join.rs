@@ -35,6 +35,9 @@ const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time without a control group leader after which deliveries pause. Another member may own the topics by then.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A flush that takes this long can keep the control group from hearing its leader.
+const BLOCKING_FLUSH: Duration = Duration::from_secs(1);
+
 /// Keeps the member in a cluster until it stops. `own` is the cluster ID to use if it bootstraps.
 pub async fn join_cluster(member: Weak<Member>, own: String) {
     let mut logged_at = Instant::now();
@@ -87,24 +90,13 @@ pub async fn monitor_quorum(member: Arc<Member>) {
     let mut last_check = QuorumCheck { at: Instant::now(), has_quorum: false };
     let mut was_frozen = false;
     let mut was_stalled = false;
-    let mut writable_since = Instant::now();
     loop {
         let has_quorum = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if has_quorum { None } else { lost.or_else(|| Some(Instant::now())) };
-        let has_disk_failure = member.disk_failure().is_some();
-        if has_disk_failure {
-            writable_since = Instant::now();
-        }
+        *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
 
-        // A full disk hides the leader, although the others may have quorum. That is no reason to continue in isolation.
-        *member.lost.lock() = match lost {
-            Some(since) if member.cluster_id().is_some() => Some(since.max(writable_since)),
-            _ => None,
-        };
-
-        // The leader gives the topics of a member with a full disk to others. It accepts writes for as long as it can.
-        let can_take_over = |id: MemberId| member.is_seen(id) && member.is_fit_to_lead(id);
-        let is_stalled = has_disk_failure && member.probed_peers().into_iter().any(can_take_over);
+        // A stalled member accepts writes for as long as it can.
+        let is_stalled = member.has_lost_duties();
         if is_stalled {
             member.replicated().set_delivering(false);
         }
@@ -170,6 +162,16 @@ fn is_isolated(status: Option<ClusterStatus>) -> bool {
 }
 
 impl Member {
+    /// The time without quorum during which the disk has worked. A failing disk hides the leader, although the others may have
+    /// quorum, and that is no reason to continue in isolation. The caller samples the disk, which can block [`monitor_quorum`].
+    pub(super) fn time_without_quorum(&self) -> Option<Duration> {
+        let lost_at = (*self.lost.lock())?;
+        if self.disk_failure().is_some() || self.flush_wait() >= BLOCKING_FLUSH {
+            *self.writable_since.lock() = Instant::now();
+        }
+        Some(lost_at.max(*self.writable_since.lock()).elapsed())
+    }
+
     /// Whether the control group's leader has a quorum. A leader that lost it may still send heartbeats, so it is asked.
     /// `last` caches the time and result of that check.
     async fn leader_has_quorum(&self, last: &mut QuorumCheck) -> bool {
@@ -239,11 +241,16 @@ impl Member {
         response.is_ok_and(|response| !is_isolated(response))
     }
 
-    /// The other members that have data from an isolation, and whether any did not respond.
+    /// The other members that have data from an isolation, and whether any that has duties did not respond.
     async fn isolated_peers(&self) -> (Vec<MemberId>, bool) {
         let Responses { received: responses, missing: silent } = self.membership().call_all(&GetStatus).await;
         let isolated = responses.into_iter().filter_map(|(id, response)| is_isolated(response).then_some(id));
-        (isolated.collect(), !silent.is_empty())
+
+        let catalog = self.catalog();
+        let is_stalled = |name: &String| {
+            catalog.member_named(name).is_some_and(|member| catalog.stalled().contains(&member.id))
+        };
+        (isolated.collect(), !silent.iter().all(is_stalled))
     }
 
     /// Waits until this member has applied all committed changes and its router knows the tasks.

@@ -2,6 +2,7 @@
 //! reconnects. If it does not, the receivers that it may have misled get the current state again.
 
 use super::Member;
+use super::peers::PROBE_INTERVAL;
 use crate::batches::sized_parts;
 use crate::publisher::retry_until_applied;
 use alerting::log::GroupKey;
@@ -17,7 +18,7 @@ use std::time::Duration;
 const CORRECTION_DELAY: Duration = Duration::from_secs(35);
 
 impl Member {
-    /// Call this before a member is marked as down, while it still owns its receivers.
+    /// Call this before a member is marked as down or stalled, while it still owns its receivers.
     pub(super) fn watch_late_deliveries(self: &Arc<Self>, id: MemberId) {
         let gossiped =
             move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
@@ -32,11 +33,15 @@ impl Member {
         let mut in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
         let member = self.clone();
         self.host.spawn(async move {
-            let mut changes = member.network.changes();
             let has_returned = || {
                 gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
+                    && member.report_of(id).is_some()
             };
-            let returned = async { while !has_returned() && changes.changed().await.is_ok() {} };
+            let returned = async {
+                while !has_returned() {
+                    limits::pulse(PROBE_INTERVAL).await;
+                }
+            };
 
             // Without quorum, this member knows neither which members are down nor what receivers have.
             if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()

@@ -22,6 +22,10 @@ const RELAYS_MAX: usize = 3;
 /// Consecutive direct responses before a relay is dropped, so that a lossy link does not flap.
 const DIRECT_RESPONSES_MIN: u32 = 5;
 
+/// Stands for the control group among shard numbers. The encoding of [`Report`] is released, and builds that do not know
+/// this number ignore it.
+pub(super) const CONTROL_GROUP: u32 = u32::MAX;
+
 #[derive(Serialize, Deserialize)]
 pub struct GetReport;
 
@@ -31,7 +35,7 @@ pub struct Report {
     /// The shards that it leads and commits points for.
     pub accepting: Vec<u32>,
     /// Its replicas of these shards are closed, stopped or damaged, or have not caught up since it started. Or its
-    /// catalog is not up to date.
+    /// catalog is not up to date. Includes `CONTROL_GROUP` while it does not apply that group's log.
     pub catching_up: Vec<u32>,
     /// Its replicas of these shards have no log, and do not vote until a leader has filled them.
     pub empty: Vec<u32>,
@@ -55,6 +59,10 @@ impl Report {
     /// The definition of a working replica, of a shard or else of the control group.
     pub fn works(&self, shard: Option<u32>) -> bool {
         self.is_fit_to_lead() && shard.is_none_or(|shard| self.is_up_to_date(shard))
+    }
+
+    pub fn applies_control_log(&self) -> bool {
+        self.is_up_to_date(CONTROL_GROUP)
     }
 
     pub fn is_up_to_date(&self, shard: u32) -> bool {
@@ -81,6 +89,7 @@ pub async fn probe_all(member: Arc<Member>) {
         }
 
         member.assess();
+        member.renew_leases();
         if seen.borrow_and_update().has_changed() {
             member.replicated().members_changed.send_replace(());
         }

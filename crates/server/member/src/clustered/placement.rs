@@ -35,9 +35,6 @@ pub async fn place(member: Arc<Member>) {
             since = Some((status.term, begun));
             member.yield_if_witness(&member.control).await;
 
-            if member.disk_failure().is_some() {
-                member.transfer_leadership(&member.control).await;
-            }
             if let Err(why) = member.reconcile(&status, begun).await {
                 tracing::debug!(%why, "cannot reconcile the cluster; retrying");
             }
@@ -57,7 +54,6 @@ pub async fn place(member: Arc<Member>) {
 impl Member {
     async fn reconcile(self: &Arc<Self>, status: &Status, since: Instant) -> Result<(), Failure> {
         self.update_statuses(since).await?;
-        self.update_stalled().await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
@@ -89,18 +85,6 @@ impl Member {
                 status = status.name(),
                 "a member's status has changed"
             );
-        }
-        Ok(())
-    }
-
-    async fn update_stalled(&self) -> Result<(), Failure> {
-        let members = self.members_with_disk_failure();
-        let is_changed = {
-            let catalog = self.catalog();
-            !catalog.is_outdated() && *catalog.stalled() != members
-        };
-        if is_changed {
-            self.propose_as_leader(&Command::SetStalled { members }).await?;
         }
         Ok(())
     }
@@ -200,7 +184,7 @@ impl Member {
     }
 
     /// Proposes without forwarding. If leadership was lost, the next leader makes the change.
-    async fn propose_as_leader(&self, command: &Command) -> Result<(), Failure> {
+    pub(super) async fn propose_as_leader(&self, command: &Command) -> Result<(), Failure> {
         use crate::wire::ProposeResponse;
         match self.propose_here(command.encode().into()).await {
             ProposeResponse::Done(done) => done.map(drop).map_err(Failure::Permanent),

@@ -233,7 +233,13 @@ impl Member {
     /// Waits until a catalog change has taken effect on all reachable members. Returns false if any did not confirm in time.
     pub async fn settle_all(&self, index: u64, wanted: SettleStage) -> bool {
         let is_up = |id: &MemberId| *id != self.me() && (self.is_seen(*id) || self.leads_shard(*id));
-        let others: Vec<MemberId> = self.catalog().members().map(|member| member.id).filter(is_up).collect();
+        let mut others: Vec<MemberId> =
+            self.catalog().members().map(|member| member.id).filter(is_up).collect();
+        if wanted == SettleStage::Released {
+            // Deliveries must not wait for a member that has lost its own.
+            others.retain(|id| !self.catalog().stalled().contains(id));
+        }
+
         let topic = Topic { kind: kind::SETTLE, group: 0 };
         let requests = others.into_iter().map(|id| async move {
             match self.request(id, topic, &(index, wanted), wanted.limit() + RESPONSE_MARGIN).await {

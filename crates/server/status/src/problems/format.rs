@@ -1,12 +1,13 @@
 //! Helpers for formatting problems.
 
-use crate::{MemberStatus, MemberView, Problem, Severity};
+use crate::{MemberStatus, MemberView, Problem, Severity, Subject};
 
 /// Maximum number of names in a list. The rest are counted.
 const LISTED_MAX: usize = 8;
 
-pub fn critical(what: impl Into<String>, advice: impl Into<String>) -> Problem {
-    Problem::new(Severity::Critical, what, advice)
+/// The subject selects the built-in alert that reports the problem.
+pub fn critical(subject: Subject, what: impl Into<String>, advice: impl Into<String>) -> Problem {
+    Problem::new(Severity::Critical, what, advice).about(subject)
 }
 
 pub fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {

@@ -59,6 +59,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     if needed > 0 {
         let available = voters - missing.len();
         found.push(critical(
+            Subject::NoQuorum,
             format!(
                 "the control group has no leader: {available} of {voters} voters {} available, {} {} needed; missing: {}",
                 are(available),
@@ -77,6 +78,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
             .collect();
 
         found.push(critical(
+            Subject::NoQuorum,
             "the control group has no leader, although enough voters are up: an election is under way, or they cannot reach each other",
             format!(
                 "wait a few seconds and check again; if it persists, check that the voters reach each other at {}; {consequence}",
@@ -95,6 +97,7 @@ pub(super) fn lost_shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let lost: Vec<u32> = status.details.lost_shards.iter().copied().collect();
     if !lost.is_empty() {
         let problem = critical(
+            Subject::ShardsUnavailable,
             format!(
                 "{} {} lost: too many replicas were on members that were replaced or removed; writes to {} fail",
                 shard_list(&lost),
@@ -103,7 +106,7 @@ pub(super) fn lost_shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
             ),
             recovery_command(lost),
         );
-        found.push(problem.about(Subject::ShardsUnavailable));
+        found.push(problem);
     }
 }
 
@@ -130,7 +133,7 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
         let what = format!("{} without a leader: points for {} wait", numbered(&shards), them(shards.len()));
         let problem = if needed == 0 {
             let advice = "an election is under way or the shards are being set up: wait a few seconds and check again (kapacitorctl shards); if it persists, check the logs of their members";
-            critical(what, advice)
+            critical(Subject::ShardsUnavailable, what, advice)
         } else {
             let missed = list(&missing, "and");
             // A removed member stays a voter until the shard has quorum, but cannot return.
@@ -143,9 +146,13 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
                 let command = recovery_command(shards.iter().map(|shard| shard.shard));
                 advice += &format!("; if their data is lost: {command}");
             }
-            critical(format!("{what}; too many of their members are missing: {missed}"), advice)
+            critical(
+                Subject::ShardsUnavailable,
+                format!("{what}; too many of their members are missing: {missed}"),
+                advice,
+            )
         };
-        found.push(problem.about(Subject::ShardsUnavailable));
+        found.push(problem);
     }
 }
 
@@ -155,6 +162,7 @@ pub(super) fn stopped(status: &ClusterStatus, found: &mut Vec<Problem>) {
     for (name, group) in [("the control group".to_owned(), &status.control)].into_iter().chain(shards) {
         if let Some(text) = &group.fatal {
             found.push(critical(
+                Subject::GroupStopped,
                 format!("{name} has stopped on {text}"),
                 "check the log of that member, fix the cause (usually its disk), and restart it",
             ));

@@ -1,7 +1,7 @@
 //! A rule about members that are or were isolated.
 
 use super::format::{count, critical, informational, span};
-use crate::{AloneView, ClusterStatus, MemberStatus, Problem};
+use crate::{AloneView, ClusterStatus, MemberStatus, Problem, Subject};
 
 /// How long a past isolation is still reported.
 const REPORT_SECONDS: i64 = 3600;
@@ -16,10 +16,12 @@ pub(super) fn isolated(status: &ClusterStatus, found: &mut Vec<Problem>) {
 
         match until {
             None if is_rejoining => found.push(critical(
+                Subject::NoQuorum,
                 format!("{name} has been isolated for {}: it is rejoining", span(now - since)),
                 "wait until it has backfilled the points that it has accepted. If that takes minutes, check its log and its CPU",
             )),
             None => found.push(critical(
+                Subject::NoQuorum,
                 format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
                 "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
             )),

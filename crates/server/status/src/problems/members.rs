@@ -2,7 +2,7 @@
 
 use super::format::{count, critical, is_available, list, shard_list, span, warning};
 use super::groups::lacks_quorum;
-use crate::{ClusterStatus, MemberStatus, MemberView, Problem, State, Subject};
+use crate::{ClusterStatus, FLUSHES_HANG, MemberStatus, MemberView, Problem, State, Subject};
 use std::collections::BTreeMap;
 
 /// Seconds that a member may take to join.
@@ -19,6 +19,7 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let others = status.members.iter().filter(|member| !member.this && is_available(member)).count();
     let rpc = status.members.iter().find(|member| member.this).map(|member| member.rpc_address.as_str());
     found.push(critical(
+        Subject::NoQuorum,
         format!("{} belongs to no cluster yet; it sees {}", status.member_name, count(others, "other member")),
         format!(
             "start the members in [cluster] peers until bootstrap-expect of them see each other, or add it through a member of the cluster: kapacitorctl -url http://MEMBER:9092 member add {}",
@@ -31,7 +32,7 @@ pub(super) fn awaited_upgrade(status: &ClusterStatus, found: &mut Vec<Problem>) 
     let advice =
         "start them with this release, or remove those that will not return: kapacitorctl member remove NAME";
     if let Some(what) = &status.details.awaited_upgrade {
-        found.push(critical(what, advice));
+        found.push(critical(Subject::NoQuorum, what, advice));
     }
 }
 
@@ -52,12 +53,15 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
             advice = "it has returned with an empty data directory, and joins once there is quorum; if most members have lost their data, see kapacitorctl help recover".to_owned();
         }
 
+        let subject = Subject::MemberDown(name.to_owned());
         let problem = match member.status {
-            MemberStatus::Down => critical(format!("{name} has been down{since}{holds}"), advice),
-            MemberStatus::Left => warning(format!("{name} has been stopped{since}{holds}"), advice),
+            MemberStatus::Down => critical(subject, format!("{name} has been down{since}{holds}"), advice),
+            MemberStatus::Left => {
+                warning(format!("{name} has been stopped{since}{holds}"), advice).about(subject)
+            }
             MemberStatus::Alive | MemberStatus::Joining => continue,
         };
-        found.push(problem.about(Subject::MemberDown(name.to_owned())));
+        found.push(problem);
     }
 }
 
@@ -81,6 +85,7 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let names: Vec<&str> = silent.iter().map(|member| status.name(&member.id)).collect();
     let addresses: Vec<&str> = silent.iter().map(|member| member.rpc_address.as_str()).collect();
     found.push(critical(
+        Subject::MembersStalled(names.iter().copied().map(str::to_owned).collect()),
         format!(
             "{} did not respond to {}, although {} alive",
             list(&names, "and"),
@@ -99,8 +104,31 @@ pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
     for (id, error) in &status.details.disk_failures {
         let name = status.name(id);
         let what = format!("{name} cannot write to its disk: {error}");
-        let problem = warning(what, "free space in its data directory; it resumes by itself");
-        found.push(problem.about(Subject::DiskFailure(name.to_owned())));
+        let problem = if error == FLUSHES_HANG {
+            warning(what, "check its disk or volume; it resumes by itself")
+                .about(Subject::MembersStalled(vec![name.to_owned()]))
+        } else {
+            warning(what, "free space in its data directory; it resumes by itself")
+                .about(Subject::DiskFailure(name.to_owned()))
+        };
+        found.push(problem);
+    }
+}
+
+/// Stalled members for which no other rule knows the cause.
+pub(super) fn stalled(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    let details = &status.details;
+    for member in status.members.iter().filter(|member| details.stalled.contains(&member.id)) {
+        if member.status != MemberStatus::Alive || details.disk_failures.contains_key(&member.id) {
+            continue;
+        }
+
+        let name = status.name(&member.id);
+        let problem = warning(
+            format!("{name} is stalled: other members have its duties"),
+            "check its /health, its disk and its log; it gets them back once it makes progress",
+        );
+        found.push(problem.about(Subject::MembersStalled(vec![name.to_owned()])));
     }
 }
 

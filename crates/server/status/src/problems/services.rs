@@ -1,7 +1,7 @@
 //! A rule about alert services that a member's configuration makes unusable.
 
-use super::format::{critical, list, warning};
-use crate::{ClusterStatus, Problem, ServiceView};
+use super::format::{critical, list, span, warning};
+use crate::{ClusterStatus, Problem, ServiceView, Subject};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
@@ -17,11 +17,13 @@ pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
         )
     } else if handlers.is_empty() {
         critical(
+            Subject::ServiceUnusable(name.clone()),
             format!("{servers} cannot use {name}: {why}"),
             "fix its settings or the file that they refer to",
         )
     } else {
         critical(
+            Subject::ServiceUnusable(name.clone()),
             format!("{servers} cannot send the alerts for {handlers}: {name}: {why}"),
             "fix its settings or the file that they refer to; the alerts stay queued for a day",
         )
@@ -35,6 +37,15 @@ pub fn unreachable(member: &str, address: &str, handlers: &[(impl Display, impl 
         format!("{member} cannot connect to {address}: other members deliver for {}", list(&handlers, "and")),
         format!("check the DNS, routes, proxy and firewall of {member}"),
     )
+}
+
+/// The problem that the notifications of `receiver` have been failing for `seconds`.
+pub fn failing(receiver: &str, seconds: i64, error: &str) -> Problem {
+    let problem = warning(
+        format!("{receiver} has been failing for {}: {error}", span(seconds)),
+        "check the receiver and its settings; kapacitor alerts lists what was not delivered",
+    );
+    problem.about(Subject::ReceiverFailing)
 }
 
 pub(super) fn services(status: &ClusterStatus, found: &mut Vec<Problem>) {

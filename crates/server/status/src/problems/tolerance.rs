@@ -2,7 +2,7 @@
 
 use super::format::{count, critical, list};
 use super::groups::{is_unreplicated, missing, numbered};
-use crate::{ClusterStatus, GroupView, MemberStatus, Problem, ShardView, State};
+use crate::{ClusterStatus, GroupView, MemberStatus, Problem, ShardView, State, Subject};
 
 const WAIT: &str = "leave all members running until kapacitorctl status reports no problems";
 
@@ -37,6 +37,7 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let voters = control.voters.len();
     let state = if status.details.disk_failures.is_empty() { "are up" } else { "can write" };
     found.push(critical(
+        Subject::RedundancyReduced,
         format!("the control group {tolerance}: {working} of {voters} voters {state}"),
         advice,
     ));
@@ -45,6 +46,7 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
 pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state == State::Initialized && status.shards.is_empty() {
         found.push(critical(
+            Subject::ShardsUnavailable,
             "the cluster is new, and has no shards yet",
             "wait a few seconds and check again",
         ));
@@ -69,5 +71,5 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
         "{} would not survive the loss of {loss}: replicas are missing or being copied",
         numbered(&affected)
     );
-    found.push(critical(what, WAIT));
+    found.push(critical(Subject::RedundancyReduced, what, WAIT));
 }

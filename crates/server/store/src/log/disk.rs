@@ -10,12 +10,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::flushes::Flushes;
+
 /// The most slices that one system call takes (`IOV_MAX` on Linux).
 const SLICES_MAX: usize = 1024;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) faults: Arc<Faults>,
+    pub(crate) flushes: Arc<Flushes>,
 }
 
 impl Disk {
@@ -43,8 +46,10 @@ impl Disk {
     }
 
     pub(crate) fn sync(&self, file: &File) -> io::Result<()> {
-        self.faults.syncing()?;
-        file.sync_data()
+        self.flushes.track(|| {
+            self.faults.syncing()?;
+            file.sync_data()
+        })
     }
 
     /// Reads `len` bytes at `offset`, or fewer where the file ends.

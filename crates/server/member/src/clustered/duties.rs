@@ -1,0 +1,88 @@
+//! Takes all duties from a member that shows no progress, whatever the reason. Every member keeps the
+//! [leases](super::leases) of all, so a new leader can act immediately, and a stalled member need not learn it from the catalog.
+
+use super::Member;
+use super::leases::{Evidence, Sample};
+use super::peers::{PROBE_INTERVAL, Report};
+use catalog::{Command, MemberStatus};
+use cluster::MemberId;
+use limits::Failure;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Keeps the catalog's list of stalled members up to date while this member leads the control group. It runs beside the
+/// placement, which can block on the very member that hangs.
+pub async fn reassign(member: Arc<Member>) {
+    loop {
+        limits::pulse(PROBE_INTERVAL).await;
+        if member.is_stalled(member.me()) {
+            member.transfer_leadership(&member.control).await;
+        }
+
+        if member.control.status().leads()
+            && let Err(why) = member.update_stalled().await
+        {
+            tracing::debug!(%why, "cannot update the stalled members; retrying");
+        }
+    }
+}
+
+fn evidence(report: Option<Report>) -> Evidence {
+    match report {
+        Some(report) if report.disk_failure.is_some() => Evidence::Failure,
+        Some(report) if report.applies_control_log() => Evidence::Progress,
+        _ => Evidence::NoProgress,
+    }
+}
+
+impl Member {
+    /// Call this once for each round of probes.
+    pub(super) fn renew_leases(&self) {
+        let sample = |member: &catalog::Member| Sample {
+            id: member.id,
+            is_witness: member.is_witness(),
+            evidence: evidence(self.report_of(member.id)),
+        };
+        let is_alive = |member: &&catalog::Member| member.status == MemberStatus::Alive;
+
+        let catalog = self.catalog();
+        let samples: Vec<Sample> = catalog.members().filter(is_alive).map(sample).collect();
+        self.duty_leases.lock().record_round(&samples, catalog.stalled());
+    }
+
+    /// The members that should have no duties, by this member's own observations.
+    fn stalled(&self) -> BTreeSet<MemberId> {
+        let catalog = self.catalog();
+        self.duty_leases.lock().stalled(catalog.stalled())
+    }
+
+    pub(super) fn is_stalled(&self, id: MemberId) -> bool {
+        self.stalled().contains(&id)
+    }
+
+    /// Whether other members have taken this member's duties, or are about to.
+    pub fn has_lost_duties(&self) -> bool {
+        self.is_stalled(self.me()) || self.catalog().stalled().contains(&self.me())
+    }
+
+    async fn update_stalled(self: &Arc<Self>) -> Result<(), Failure> {
+        let listed = self.catalog().stalled().clone();
+        let stalled = self.stalled();
+        if stalled == listed || self.catalog().is_outdated() {
+            return Ok(());
+        }
+
+        for &id in stalled.difference(&listed) {
+            self.watch_late_deliveries(id);
+        }
+        self.propose_as_leader(&Command::SetStalled { members: stalled.clone() }).await?;
+
+        for &id in stalled.difference(&listed) {
+            tracing::warn!(member = self.name_of(id), "a member is stalled; others take its duties");
+        }
+        for &id in listed.difference(&stalled) {
+            tracing::info!(member = self.name_of(id), "a member no longer counts as stalled");
+        }
+        Ok(())
+    }
+}
