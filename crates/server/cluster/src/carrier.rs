@@ -88,6 +88,10 @@ pub mod kind {
     pub const SUMMARY: u32 = 42;
     /// Asks for the latest results of scrapes.
     pub const TARGETS: u32 = 43;
+    /// Announces writes that their clients may retry.
+    pub const ANNOUNCE_WRITES: u32 = 44;
+    /// Asks for the original of a retried write.
+    pub const CLAIM_WRITE: u32 = 45;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -14,7 +14,7 @@ use crate::stalls::{Arrival, Stalls};
 use catalog::MemberId;
 use futures::FutureExt;
 use ledger::{Holder, Ledger, Original};
-use member::calls::{Call, Envelope};
+use member::calls::{Call, Envelope, kind};
 use member::error::WriteError;
 use member::host::Host;
 use member::membership::{CALL_TIMEOUT, Membership};
@@ -31,9 +31,6 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_64_with_seed};
 /// The cluster version that has the calls of this module.
 const CALLS_VERSION: u32 = 5;
 
-const ANNOUNCE_WRITES: u32 = 48;
-const CLAIM_WRITE: u32 = 49;
-
 /// Digests are collected for this long, so that an overloaded member makes few calls.
 const ANNOUNCE_DELAY: Duration = Duration::from_millis(10);
 
@@ -49,7 +46,7 @@ pub(crate) struct AnnounceWrites {
 
 impl Call for AnnounceWrites {
     type Response = ();
-    const ENVELOPE: Envelope = Envelope::Own(ANNOUNCE_WRITES);
+    const ENVELOPE: Envelope = Envelope::Own(kind::ANNOUNCE_WRITES);
 }
 
 /// Asks for the original of the write with this digest.
@@ -58,7 +55,7 @@ pub(crate) struct ClaimWrite(u64);
 
 impl Call for ClaimWrite {
     type Response = Original;
-    const ENVELOPE: Envelope = Envelope::Own(CLAIM_WRITE);
+    const ENVELOPE: Envelope = Envelope::Own(kind::CLAIM_WRITE);
 }
 
 pub(crate) struct Retries {
