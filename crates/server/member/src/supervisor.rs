@@ -69,7 +69,7 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
 /// Starts and stops tasks to match the catalog, and only then admits points: a power failure may have lost task starts from
 /// the log. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
 pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -> bool {
-    if runs.is_none() && !pad_log(host, replica).await {
+    if !pad_log(host, replica).await {
         return false;
     }
 
@@ -168,7 +168,8 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
 }
 
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
-/// entries at those indexes would count as duplicates. Returns false if leadership was lost.
+/// entries at those indexes would count as duplicates. A former leader that has kept the lost entries can publish their events at
+/// any time. Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
     let published = host.catalog().alerting().marks.last_taken_index(replica.shard);
     let no_op = TaskEntry::Stop { task: String::new() };
@@ -179,7 +180,7 @@ async fn pad_log(host: &Host, replica: &Replica) -> bool {
         }
         let filled = join_all((0..missing.min(PADDING_BATCH_MAX)).map(|_| replica.log_task(&no_op))).await;
         if let Some(Err(error)) = filled.into_iter().find(Result::is_err) {
-            tracing::warn!(shard = replica.shard, %error, "cannot fill the log after a power failure; retrying");
+            tracing::info!(shard = replica.shard, %error, "cannot pad the log up to its published events");
             return false;
         }
     }

@@ -1,28 +1,110 @@
-//! Detects that a quorum has lost entries that this replica had committed, which a power failure of all members can cause.
+//! Keeps replicas from differing after a quorum has lost committed entries.
+//!
+//! Without `sync`, an entry counts before it is flushed, so a power failure can elect a leader that lacks it. openraft assumes
+//! that this never happens: it skips a leader's entries up to its own commit index without comparing them. Every request of a
+//! leader is therefore checked here first.
 
 use std::cmp::Ordering;
 
+use parking_lot::Mutex;
 use raft_log::EntryId;
 
-/// The last entry that was committed here before the start.
-#[derive(Clone, Copy)]
-pub(crate) struct PriorCommit {
-    pub id: EntryId,
-    /// The term of the stored vote. Leaders of earlier terms may lack the entry, even if its own term is earlier still.
-    pub vote_term: u64,
+use super::apply::Raft;
+use super::entries::Entries;
+use super::types::{AppendRequest, Vote, from_log_id};
+
+/// How this replica's committed entries relate to the log of its leader.
+#[derive(Clone, Copy, Default)]
+enum Agreement {
+    /// No leader has sent anything since the start.
+    #[default]
+    Unknown,
+    /// The leader of `term` must have `committed`, the last entry that was committed here before its first request.
+    Following { term: u64, committed: Option<EntryId> },
+    /// A leader has other entries in the place of committed ones.
+    Diverged,
 }
 
-impl PriorCommit {
-    /// Whether a leader must have the entry, and `ids` from its log prove that it does not.
-    pub fn is_lost(self, leader_term: u64, ids: impl IntoIterator<Item = EntryId>) -> bool {
-        // Terms never decrease within a log.
-        let contradicts = |id: EntryId| match id.term.cmp(&self.id.term) {
-            Ordering::Less => id.index >= self.id.index,
-            Ordering::Equal => false,
-            Ordering::Greater => id.index <= self.id.index,
-        };
-        leader_term >= self.vote_term && ids.into_iter().any(contradicts)
+/// Why a leader's request does not reach openraft.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    /// Contains this replica's vote, which makes the sender step down.
+    #[error("a later term has begun")]
+    Superseded(Vote),
+    #[error("the others have lost what was committed here: this member resets its replica")]
+    Diverged,
+    #[error("the group has stopped")]
+    Stopped,
+}
+
+/// Compares the requests of leaders with what one replica has committed.
+pub(crate) struct LeaderCheck {
+    raft: Raft,
+    entries: Entries,
+    agreement: Mutex<Agreement>,
+}
+
+impl LeaderCheck {
+    pub(crate) fn new(raft: Raft, entries: Entries) -> LeaderCheck {
+        LeaderCheck { raft, entries, agreement: Mutex::default() }
     }
+
+    pub(crate) fn has_diverged(&self) -> bool {
+        matches!(*self.agreement.lock(), Agreement::Diverged)
+    }
+
+    /// Checks a request of the leader that has `vote`. `ids` are the entries of its log that the request names.
+    pub(crate) async fn check(&self, vote: Vote, ids: &[EntryId]) -> Result<(), Refusal> {
+        // openraft would reject a former leader's request, but still adopt its commit index, which may be that of a lost entry.
+        if let Some(own) = self.entries.vote()
+            && own.leader_id.term > vote.leader_id.term
+        {
+            return Err(Refusal::Superseded(own));
+        }
+
+        let agreement = *self.agreement.lock();
+        let committed = match agreement {
+            Agreement::Diverged => return Err(Refusal::Diverged),
+            Agreement::Following { term, committed } if term == vote.leader_id.term => committed,
+            _ => self.begin_following(vote).await?,
+        };
+
+        if committed.is_some_and(|committed| is_lost(committed, ids)) {
+            *self.agreement.lock() = Agreement::Diverged;
+            return Err(Refusal::Diverged);
+        }
+        Ok(())
+    }
+
+    /// Returns the last entry that was committed here under earlier leaders.
+    async fn begin_following(&self, vote: Vote) -> Result<Option<EntryId>, Refusal> {
+        // Until openraft has accepted the vote, queued messages of the earlier term can still commit entries.
+        let empty = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+        self.raft.append_entries(empty).await.map_err(|_| Refusal::Stopped)?;
+
+        let state = self.raft.with_raft_state(|state| (*state.vote_ref(), state.local_committed().copied()));
+        let (own, committed) = state.await.map_err(|_| Refusal::Stopped)?;
+        if own != vote {
+            return Err(Refusal::Superseded(own));
+        }
+
+        let committed = committed.map(from_log_id);
+        let mut agreement = self.agreement.lock();
+        if matches!(*agreement, Agreement::Diverged) {
+            return Err(Refusal::Diverged);
+        }
+        *agreement = Agreement::Following { term: vote.leader_id.term, committed };
+        Ok(committed)
+    }
+}
+
+/// Whether a log that has `ids` cannot have `committed`. Terms never decrease within a log.
+fn is_lost(committed: EntryId, ids: &[EntryId]) -> bool {
+    ids.iter().any(|id| match id.term.cmp(&committed.term) {
+        Ordering::Less => id.index >= committed.index,
+        Ordering::Equal => false,
+        Ordering::Greater => id.index <= committed.index,
+    })
 }
 
 #[cfg(test)]
@@ -32,7 +114,7 @@ mod tests {
     #[test]
     fn entries_in_the_place_of_committed_ones() {
         let id = |(term, index)| EntryId { term, index };
-        let committed = PriorCommit { id: id((2, 7)), vote_term: 5 };
+        let committed = id((2, 7));
         for (entries, expected) in [
             (vec![], false),
             (vec![(1, 3), (2, 4), (2, 7), (3, 8)], false),
@@ -43,7 +125,8 @@ mod tests {
             (vec![(1, 7)], true),
             (vec![(1, 9), (5, 10)], true),
         ] {
-            assert_eq!(committed.is_lost(5, entries.iter().copied().map(id)), expected, "{entries:?}");
+            let ids: Vec<_> = entries.iter().copied().map(id).collect();
+            assert_eq!(is_lost(committed, &ids), expected, "{entries:?}");
         }
     }
 }

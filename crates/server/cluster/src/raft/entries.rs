@@ -160,8 +160,7 @@ impl Entries {
             None => purged,
         };
 
-        // After a power failure the log may end before the commit mark.
-        let committed = marks.committed()?.filter(|id| last.is_some_and(|last| id.index <= last.index));
+        let committed = valid_commit_mark(&log, &marks, group)?;
         let inner = Inner { vote: marks.vote()?, purged, last, committed, ..Inner::default() };
         let flushes = if sync {
             let (flushes, waiting) = mpsc::unbounded_channel();
@@ -181,8 +180,8 @@ impl Entries {
         self.shared.elections.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn committed(&self) -> Option<EntryId> {
-        self.shared.inner.lock().committed
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        self.shared.inner.lock().vote
     }
 
     /// Saves the commit mark, which may have been deferred.
@@ -293,6 +292,18 @@ async fn flush(log: Arc<Log>, group: u64, fault: Fault, mut waiting: mpsc::Unbou
     }
 }
 
+/// The commit mark, if the log has that entry. After a power failure the log may end before it, or have another entry in its
+/// place, which must not be applied.
+fn valid_commit_mark(log: &Log, marks: &Marks, group: u64) -> Result<Option<EntryId>, Error> {
+    let bounds = log.bounds(group);
+    let (Some(mark), Some(first), Some(last)) = (marks.committed()?, bounds.first, bounds.last) else {
+        return Ok(None);
+    };
+
+    let is_valid = (first..=last).contains(&mark.index) && id_at(log, group, mark.index)? == mark;
+    Ok(is_valid.then_some(mark))
+}
+
 /// Reads the id of the entry at `index`, which must be in the log.
 pub(crate) fn id_at(log: &Log, group: u64, index: u64) -> Result<EntryId, Error> {
     let torn = |why: String| Error::torn("an entry of the log", why);
@@ -356,7 +367,7 @@ impl RaftLogReader<Types> for Entries {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(self.shared.inner.lock().vote)
+        Ok(self.vote())
     }
 }
 

@@ -1,16 +1,19 @@
 //! Handles requests of the other members of a group.
 
+use std::future::ready;
 use std::io::{Seek, SeekFrom};
 use std::time::Instant;
 
 use bytes::Bytes;
-use futures::StreamExt;
-use futures::stream::BoxStream;
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
+use openraft::raft::StreamAppendError;
 use tokio::io::AsyncWriteExt;
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::apply::{SnapshotData, meta_of};
+use super::divergence::Refusal;
 use super::group::Group;
 use super::types::{AppendRequest, Types, Vote, from_log_id, to_log_id};
 use super::wire::{self, Append, AppendResponse, Offer, Piece, TransferRequest, VoteRequest};
@@ -30,6 +33,42 @@ struct EndWatcher {
 impl Drop for EndWatcher {
     fn drop(&mut self) {
         self.runtime.spawn(self.group.clone().replace_if_gone(self.leader));
+    }
+}
+
+/// Reads a leader's append requests, up to the first one that must not reach openraft.
+struct RequestReader {
+    received: Frames,
+    watcher: EndWatcher,
+    /// Gets the number of each request that passes.
+    numbers: mpsc::UnboundedSender<u64>,
+    /// Gets the response to a former leader.
+    refusal: oneshot::Sender<AppendResponse>,
+}
+
+impl RequestReader {
+    async fn next(mut self) -> Option<(AppendRequest, RequestReader)> {
+        let frame = self.received.next().await?.ok()?;
+        let group = &self.watcher.group;
+        let from = self.watcher.leader;
+        let warn = |why: &str| {
+            tracing::warn!(group = group.number(), from, why, "rejected an append request from a member");
+        };
+
+        let Append { number, request } = decode_append(from, frame).inspect_err(|why| warn(why)).ok()?;
+        match group.check_append(&request).await {
+            Ok(()) => {
+                self.numbers.send(number).ok()?;
+                return Some((request, self));
+            }
+            Err(Refusal::Superseded(vote)) => {
+                let result = Err(StreamAppendError::HigherVote(vote));
+                let _ = self.refusal.send(AppendResponse { number, result });
+            }
+            Err(refusal @ Refusal::Diverged) => warn(&refusal.to_string()),
+            Err(Refusal::Stopped) => {}
+        }
+        None
     }
 }
 
@@ -69,70 +108,45 @@ impl Group {
     /// Handles a leader's stream of entries. The responses end at the first request that cannot be read, and
     /// after the first response that is not a success.
     pub(crate) fn on_append(&self, from: MemberId, received: Frames) -> BoxStream<'static, Bytes> {
-        let group = self.number();
         let (numbers, mut numbered) = mpsc::unbounded_channel();
-        let replica = self.clone();
-        let read = move |frame: Result<Bytes, crate::CarryError>| {
-            let append = wire::decode::<Append>(frame.ok()?).map_err(unreadable);
-            match append.and_then(|append| replica.check_append(from, &append.request).map(|()| append)) {
-                Ok(Append { number, request }) => {
-                    replica.record_leader_contact(&request);
-                    numbers.send(number).ok()?;
-                    Some(request)
-                }
-                Err(why) => {
-                    tracing::warn!(group, from, why, "rejected an append request from a member");
-                    None
-                }
-            }
-        };
-
+        let (refusal, refused) = oneshot::channel();
         let watcher = EndWatcher { group: self.clone(), leader: from, runtime: Handle::current() };
-        let requests = tokio_stream::StreamExt::map_while(received, move |frame| {
-            let _ = &watcher;
-            read(frame)
-        });
+        let reader = RequestReader { received, watcher, numbers, refusal };
 
-        let results = self.raft().stream_append(requests);
+        let results = self.raft().stream_append(stream::unfold(reader, RequestReader::next));
         let responses = tokio_stream::StreamExt::map_while(results, move |result| {
             let number = numbered.try_recv().ok()?;
             let result = result.ok()?;
-            Some(wire::encode(&AppendResponse { number, result }))
+            Some(AppendResponse { number, result })
         });
-        responses.boxed()
+
+        // If openraft has ended the responses, the reader may still be waiting, so its refusal is not awaited.
+        let refusal = stream::once(async move { refused.now_or_never()?.ok() }).filter_map(ready);
+        responses.chain(refusal).map(|response| wire::encode(&response)).boxed()
     }
 
-    fn check_append(&self, from: MemberId, request: &AppendRequest) -> PeerResult<()> {
-        let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
-        self.check_leader(from, &request.vote, ids.map(from_log_id))
-    }
-
-    fn check_leader(
-        &self,
-        from: MemberId,
-        vote: &Vote,
-        ids: impl IntoIterator<Item = EntryId>,
-    ) -> PeerResult<()> {
-        check_sender(from, vote)?;
-        if self.committed_before().is_some_and(|before| before.is_lost(vote.leader_id.term, ids)) {
-            self.diverge();
-            return Err(
-                "the others have lost what was committed here: this member resets its replica".to_owned()
-            );
-        }
-        Ok(())
-    }
-
-    fn record_leader_contact(&self, request: &AppendRequest) {
+    async fn check_append(&self, request: &AppendRequest) -> Result<(), Refusal> {
         *self.last_leader_contact().lock() = Instant::now();
+
+        let entries = request.entries.iter().map(|entry| entry.log_id);
+        let ids = entries.chain(request.prev_log_id).chain(request.leader_commit);
+        let ids: Vec<EntryId> = ids.map(from_log_id).collect();
+        self.leader_check().check(request.vote, &ids).await?;
+
         self.joining().record_leader_commit(request.leader_commit.map(|id| id.index()));
+        Ok(())
     }
 
     /// Installs a snapshot of the leader, whose log does not reach back far enough.
     pub(crate) async fn on_snapshot(&self, from: MemberId, mut received: Frames) -> PeerResult<Bytes> {
         let first = received.next().await.ok_or("a snapshot without content")?;
         let offer: Offer = wire::decode(first.map_err(broken)?).map_err(unreadable)?;
-        self.check_leader(from, &offer.vote, [offer.position.id])?;
+        check_sender(from, &offer.vote)?;
+        match self.leader_check().check(offer.vote, &[offer.position.id]).await {
+            Ok(()) => {}
+            Err(Refusal::Superseded(vote)) => return Ok(wire::encode(&vote)),
+            Err(refusal) => return Err(refusal.to_string()),
+        }
 
         let file = self.receive(received).await?;
         let meta = meta_of(&offer.position).map_err(|error| error.to_string())?;
@@ -188,6 +202,12 @@ impl Group {
 
         Err(format!("the snapshot was interrupted after {bytes} bytes"))
     }
+}
+
+fn decode_append(from: MemberId, frame: Bytes) -> PeerResult<Append> {
+    let append: Append = wire::decode(frame).map_err(unreadable)?;
+    check_sender(from, &append.request.vote)?;
+    Ok(append)
 }
 
 /// Refuses requests that a member makes in another member's name.

@@ -8,13 +8,15 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
+use openraft::raft::StreamAppendError;
 use store::{Log, State};
 use tempfile::TempDir;
 use test_support::LIMIT;
 
+use super::marks::Marks;
 use super::storage_tests::{Place, open, temporary_dir};
-use super::types::{AppendRequest, Payload, Vote, entry, from_log_id, to_log_id};
-use super::wire::{self, Offer};
+use super::types::{AppendRequest, AppendResult, Payload, Vote, entry, from_log_id, to_log_id};
+use super::wire::{self, AppendResponse, Offer};
 use super::{EntryId, Group, Membership, Options, Position, Timing};
 use crate::{Carrier, CarryError, Frames, MemberId, Topic};
 
@@ -58,6 +60,19 @@ async fn append(group: &Group, after: Option<EntryId>, terms: &[u64], committed:
     };
     assert!(group.raft().append_entries(request).await.unwrap().is_success());
     assert!(group.wait_applied(committed.index, LIMIT).await);
+}
+
+/// Sends a request without entries, as a peer does. Returns `None` if the stream ends without a response.
+async fn send_heartbeat(group: &Group, leader_term: u64, committed: EntryId) -> Option<AppendResult> {
+    let request = AppendRequest {
+        vote: Vote::new_committed(leader_term, LEADER),
+        prev_log_id: Some(to_log_id(committed)),
+        entries: Vec::new(),
+        leader_commit: Some(to_log_id(committed)),
+    };
+    let frames = stream::iter([Ok(wire::encode_append(0, &request))]).boxed();
+    let response = group.on_append(LEADER, frames).next().await?;
+    Some(wire::decode::<AppendResponse>(response).unwrap().result)
 }
 
 async fn send_snapshot(group: &Group, leader_term: u64, id: EntryId) -> Result<Bytes, String> {
@@ -109,6 +124,51 @@ async fn only_a_current_leader_that_lacks_a_committed_entry_resets_the_replica()
         let response = send_snapshot(&group, leader_term, EntryId { term, index }).await;
         let case = format!("snapshot {term}.{index} in term {leader_term}: {response:?}");
         assert_eq!((group.has_diverged(), response.is_err()), (diverges, diverges), "{case}");
+        group.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_replica_that_has_kept_running_finds_that_its_entries_are_lost() {
+    let dir = temporary_dir();
+    let group = start(&dir, open(&dir)).await;
+    let committed = EntryId { term: 1, index: 3 };
+    append(&group, None, &[1, 1, 1, 1], committed).await;
+
+    assert_eq!(send_heartbeat(&group, 2, committed).await, Some(Ok(Some(to_log_id(committed)))));
+    assert!(!group.has_diverged());
+
+    assert_eq!(send_heartbeat(&group, 3, EntryId { term: 3, index: 2 }).await, None);
+    assert!(group.has_diverged());
+    group.stop().await;
+}
+
+#[tokio::test]
+async fn a_former_leader_learns_the_later_vote_and_resets_nothing() {
+    let dir = temporary_dir();
+    let group = start(&dir, open(&dir)).await;
+    group.bootstrap([group.me()].into()).await.unwrap();
+    assert!(group.wait_applied(1, LIMIT).await);
+
+    let response = send_heartbeat(&group, 0, EntryId { term: 0, index: 9 }).await;
+    assert!(matches!(response, Some(Err(StreamAppendError::HigherVote(_)))), "{response:?}");
+    assert!(!group.has_diverged());
+    assert_eq!(group.applied(), Some(1));
+    group.stop().await;
+}
+
+#[tokio::test]
+async fn a_commit_mark_counts_only_if_the_log_has_that_entry() {
+    for (term, index, applied) in [(1, 2, Some(2)), (2, 2, None), (1, 9, None)] {
+        let dir = temporary_dir();
+        let stores = open(&dir);
+        let group = start(&dir, stores.clone()).await;
+        append(&group, None, &[1, 1, 1, 1], EntryId { term: 1, index: 0 }).await;
+        group.stop_and_drop_machine().await;
+        Marks::new(stores.1.clone(), group.number()).save_committed(EntryId { term, index }).unwrap();
+
+        let group = start(&dir, stores).await;
+        assert_eq!(group.applied(), applied, "{term}.{index}");
         group.stop().await;
     }
 }

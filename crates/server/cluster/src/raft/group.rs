@@ -22,7 +22,7 @@ use tokio::sync::watch;
 
 use super::apply::Applier;
 use super::apply::Raft;
-use super::divergence::PriorCommit;
+use super::divergence::LeaderCheck;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
 use super::joining::JoinProgress;
@@ -96,8 +96,7 @@ struct Inner {
     last_leader_contact: Arc<Mutex<Instant>>,
     joining: JoinProgress,
     stopped: AtomicBool,
-    committed_before: Option<PriorCommit>,
-    diverged: AtomicBool,
+    leader_check: LeaderCheck,
 }
 
 impl Group {
@@ -131,8 +130,6 @@ impl Group {
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
 
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
-        let vote_term = marks.vote()?.map_or(0, |vote| vote.leader_id.term);
-        let committed_before = entries.committed().max(position).map(|id| PriorCommit { id, vote_term });
         let network = Network {
             carrier: carrier.clone(),
             me: options.me,
@@ -148,6 +145,7 @@ impl Group {
         let raft = raft.await.map_err(|error| Error::Stopped { group, why: error.to_string() })?;
 
         let joining = JoinProgress::new(options.joins);
+        let leader_check = LeaderCheck::new(raft.clone(), entries.clone());
         let inner = Inner {
             options,
             raft,
@@ -159,8 +157,7 @@ impl Group {
             last_leader_contact: Arc::new(Mutex::new(Instant::now())),
             joining,
             stopped: AtomicBool::new(false),
-            committed_before,
-            diverged: AtomicBool::new(false),
+            leader_check,
         };
         let group = Group { inner: Arc::new(inner) };
         tokio::spawn(group.clone().pulse());
@@ -415,18 +412,14 @@ impl Group {
         &self.inner.joining
     }
 
-    pub(crate) fn committed_before(&self) -> Option<PriorCommit> {
-        self.inner.committed_before
+    pub(crate) fn leader_check(&self) -> &LeaderCheck {
+        &self.inner.leader_check
     }
 
-    /// A majority has lost what was committed here, in a power failure of all members, and has other entries in its place.
-    /// This member must delete its replica with [`super::forget`] and start from scratch.
+    /// Whether a quorum has lost entries that were committed here, in a power failure. This member must then delete its replica
+    /// with [`super::forget`], and fetch it again.
     pub fn has_diverged(&self) -> bool {
-        self.inner.diverged.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn diverge(&self) {
-        self.inner.diverged.store(true, Ordering::Relaxed);
+        self.leader_check().has_diverged()
     }
 
     pub(crate) fn elections(&self) -> u64 {

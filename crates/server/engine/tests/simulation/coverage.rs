@@ -51,6 +51,7 @@ counted! {
         PowerFailureWithUnflushedWrites,
         Blackout,
         ClusterBlackoutWithUnflushedWrites,
+        PartialBlackout,
         OneWayCut,
         LinkCut,
         Partition,

@@ -11,7 +11,7 @@
 //! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
 //! * Links are slow, or fail in one direction or both. Receivers respond with errors, or one member cannot reach them.
 //! * Disks are slow or full, some reads fail, and a checkpoint file is damaged.
-//! * One member or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
+//! * One member, several or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
 //!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
 //! * Operators edit tasks, handlers and a routing tree with inhibition and time intervals. They silence and acknowledge alerts.
 //! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
@@ -54,6 +54,8 @@ mod cost;
 mod coverage;
 mod damage;
 mod deadman;
+mod divergence;
+mod duties;
 mod egress;
 mod ending;
 mod eviction;

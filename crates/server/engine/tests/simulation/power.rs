@@ -1,5 +1,5 @@
 //! Power failures. With `sync = interval` the disk of a member then lacks points that were confirmed. The others have
-//! them, so nothing is lost if they stay until the member has caught up. If there are no others, or all fail at the same
+//! them, so nothing is lost if they stay until the member has caught up. If there are no others, or several fail at the same
 //! moment, the writers write everything again. What is still there must not count twice.
 
 use super::coverage::Fault;
@@ -7,6 +7,7 @@ use super::hardware::STALL_MAX;
 use super::health::can_stop;
 use super::member::{SHARDS, name};
 use super::story::Story;
+use cluster::MemberId;
 use engine::status::{GroupView, Role};
 use std::time::{Duration, Instant};
 use test_support::LIMIT;
@@ -16,6 +17,12 @@ const REPLICAS: usize = 3;
 
 /// Longest time from the return of the power to the next failure that belongs to it, in milliseconds.
 const FLICKER_MAX: u64 = 60;
+
+/// Longest time for which flushes are held back before a power failure, in milliseconds.
+const UNFLUSHED_MAX: u64 = 400;
+
+/// Time after which a member of a healthy cluster no longer holds a write.
+const WRITE_TIME_MAX: Duration = Duration::from_secs(3);
 
 impl Story {
     /// Crashes a single server, and restarts it.
@@ -44,35 +51,10 @@ impl Story {
 
     /// Switches all members off at the same moment, and on again. Power that has just come back may fail once more.
     pub async fn black_out(&mut self) -> Result<(), String> {
-        let clients = self.clients.lock().clone();
-        for client in clients.iter().filter(|_| self.cluster.sync != store::Sync::Always) {
-            self.is_reordered |= client.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
-        }
-
+        let all: Vec<MemberId> = self.members.iter().map(|member| member.id).collect();
         loop {
-            Fault::Blackout.count();
-            self.log.note("all members lose their power, and start again".to_owned());
-            let engines: Vec<_> = self.members.iter_mut().map(|member| member.switch_off(true)).collect();
-            if let store::Sync::Interval(interval) = self.cluster.sync {
-                if !self.cluster.is_standalone() {
-                    Fault::ClusterBlackoutWithUnflushedWrites.count();
-                }
-                // A member does not flush while it stalls.
-                self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
-            }
-
-            for (member, engine) in self.members.iter().zip(engines) {
-                if let Some(engine) = engine {
-                    member.close(engine).await;
-                }
-            }
-
-            if self.cluster.sync != store::Sync::Always {
-                self.writers.shutdown().await;
-                self.write_all();
-            }
-
-            self.restart_all().await?;
+            self.cut_power(&all).await;
+            self.restore_power().await?;
             if !self.chance.one_in(3) {
                 return Ok(());
             }
@@ -80,13 +62,85 @@ impl Story {
         }
     }
 
-    /// Switches a member off, and on again when the others have new leaders.
-    pub async fn fail_power(&mut self) -> Result<(), String> {
+    /// Switches several members off and on again, while the others keep running with what those have lost.
+    pub async fn black_out_some(&mut self) -> Result<(), String> {
+        self.recover().await?;
+        let mut victims: Vec<MemberId> = self.members.iter().map(|member| member.id).collect();
+        let mut survivors = Vec::new();
+        while victims.len() > 2 && (survivors.is_empty() || self.chance.one_in(2)) {
+            survivors.push(victims.remove(self.chance.below(victims.len() as u64) as usize));
+        }
+
+        // A write that a survivor still held would overtake the lost ones when those are repeated.
+        self.writers.shutdown().await;
+        tokio::time::sleep(WRITE_TIME_MAX).await;
+
+        Fault::PartialBlackout.count();
+        self.delay_flushes(&victims);
+        tokio::time::sleep(Duration::from_millis(self.chance.below(UNFLUSHED_MAX))).await;
+        self.cut_power(&victims).await;
+
+        // A survivor that can be reached usually wins the election.
+        for survivor in survivors {
+            if !self.chance.one_in(3) {
+                self.cut_off(survivor);
+            }
+        }
+        self.restore_power().await
+    }
+
+    /// Keeps what these members log from now on off their disks, for a power failure that follows.
+    pub fn delay_flushes(&self, ids: &[MemberId]) {
+        for client in self.clients.lock().iter().filter(|client| ids.contains(&client.id)) {
+            client.with_disk(|log, _| log.slow_down(Duration::from_millis(2 * UNFLUSHED_MAX)));
+        }
+    }
+
+    /// Switches members off at the same moment.
+    pub async fn cut_power(&mut self, ids: &[MemberId]) {
+        let clients = self.clients.lock().clone();
+        for client in clients.iter().filter(|_| self.cluster.sync != store::Sync::Always) {
+            self.is_reordered |= client.is_isolated().await;
+        }
+
+        Fault::Blackout.count();
+        self.log.note(format!("the members {ids:?} lose their power"));
+        let victims = self.members.iter_mut().filter(|member| ids.contains(&member.id));
+        let ended: Vec<_> = victims.filter_map(|member| Some((member.switch_off(true)?, member))).collect();
+        if let store::Sync::Interval(interval) = self.cluster.sync {
+            if !self.cluster.is_standalone() {
+                Fault::ClusterBlackoutWithUnflushedWrites.count();
+            }
+            // A member does not flush while it stalls.
+            self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
+        }
+
+        for (engine, member) in ended {
+            member.close(engine).await;
+        }
+    }
+
+    async fn restore_power(&mut self) -> Result<(), String> {
+        if self.cluster.sync != store::Sync::Always {
+            self.writers.shutdown().await;
+            self.write_all();
+        }
+        self.restart_all().await
+    }
+
+    /// Ends all faults, and waits for the replicas to catch up.
+    async fn recover(&mut self) -> Result<(), String> {
         self.renew_hardware();
         self.restart_all().await?;
         if !self.catch_up().await {
             return Err("the replicas do not catch up although all members run".to_owned());
         }
+        Ok(())
+    }
+
+    /// Switches a member off, and on again when the others have new leaders.
+    pub async fn fail_power(&mut self) -> Result<(), String> {
+        self.recover().await?;
 
         let at = self.chance.below(self.members.len() as u64) as usize;
         let id = self.members[at].id;

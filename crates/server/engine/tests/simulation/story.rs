@@ -180,6 +180,7 @@ impl Story {
             0 | 1 => self.kill(false).await,
             2 | 3 if self.cluster.sync == store::Sync::Always => self.kill(true).await,
             2 => return self.fail_power().await,
+            3 => return self.black_out_some().await,
             4 => return self.black_out().await,
             5..=8 => return self.restart().await,
             9..=11 => self.cut(),

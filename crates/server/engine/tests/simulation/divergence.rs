@@ -1,0 +1,129 @@
+//! Two members lose their power and committed entries, while the third keeps running.
+
+use super::member::{Client, SHARDS, name};
+use super::oracle;
+use super::scenes::{leader, open_with};
+use super::story::Story;
+use super::writers::write_lines;
+use cluster::MemberId;
+use std::time::Duration;
+use store::Sync;
+use test_engine::receivers::{CRITICAL, OK, alert_script, point};
+use test_support::{LIMIT, until_async};
+
+const SURVIVOR: MemberId = 1;
+const VICTIMS: [MemberId; 2] = [2, 3];
+
+const COUNTS: &str =
+    "stream|from().measurement('m').groupBy('host')|eval(lambda: count()).as('n')|httpOut('n')";
+
+/// The number of lost writes. The log that replaces them stays shorter.
+const LOST: u64 = 40;
+
+fn client(story: &Story, id: MemberId) -> Client {
+    story.members[id as usize - 1].client().expect("it runs")
+}
+
+/// Enough hosts for every shard.
+fn hosts(prefix: &str) -> Vec<String> {
+    (0..8).map(|number| format!("{prefix}{number}")).collect()
+}
+
+async fn write(client: &Client, prefix: &str, level: &str, second: u64) {
+    let lines: String = hosts(prefix).iter().map(|host| point("m", host, level, second)).collect();
+    until_async("a write", async || write_lines(client, format!("{prefix} {second}"), lines.clone()).await)
+        .await;
+}
+
+async fn lead_all_shards(client: &Client) {
+    for shard in 0..SHARDS {
+        until_async("the transfer of leadership", async || {
+            let to = name(client.id);
+            client.ask(move |engine| async move { engine.hand_over(Some(shard), Some(to)).await }).await;
+            leader(std::slice::from_ref(client), Some(shard as usize)).await
+        })
+        .await;
+    }
+}
+
+/// The number of points that the task has counted of the hosts with this prefix.
+async fn counted(client: &Client, prefix: &str) -> usize {
+    let shown = client.ask(|engine| async move { engine.endpoint("t", "n").await }).await.flatten();
+    let rows = shown.iter().flat_map(|(rows, _)| rows.iter().flatten());
+    let counts = oracle::counts(&oracle::sorted(rows.map(|row| &**row)));
+    hosts(prefix).iter().filter_map(|host| counts.get(host)).sum()
+}
+
+/// Leaves the survivor cut off, with committed entries that the others lack, and with their unpublished events.
+async fn lose_entries() -> Story {
+    let mut story = open_with(3, Sync::Interval(LIMIT), None).await;
+    let script = format!("{}.post('{}')\n{COUNTS}", alert_script("m", ""), story.receivers.url("script"));
+    story.define_task("t", &script).await.unwrap();
+    story.prepare().await.unwrap();
+    for member in &story.members {
+        member.stop_forcing_checkpoints();
+    }
+
+    let survivor = client(&story, SURVIVOR);
+    lead_all_shards(&survivor).await;
+    write(&survivor, "before", OK, 1).await;
+
+    story.delay_flushes(&VICTIMS);
+    for second in 1..LOST {
+        write(&survivor, "lost", OK, second).await;
+    }
+    story.cluster.net.block_groups(0..=0, [SURVIVOR]);
+    write(&survivor, "lost", CRITICAL, LOST).await;
+
+    story.cut_power(&VICTIMS).await;
+    story.cut_off(SURVIVOR);
+    story.restart_all().await.unwrap();
+    for member in &story.members {
+        member.stop_forcing_checkpoints();
+    }
+    story
+}
+
+#[test]
+fn writes_after_the_power_failure_count_when_the_survivor_leads() {
+    super::scene(async || {
+        let mut story = lose_entries().await;
+        let restarted = client(&story, VICTIMS[0]);
+        write(&restarted, "after", OK, 1).await;
+        until_async("the first write", async || counted(&restarted, "after").await == 8).await;
+        let kept = counted(&restarted, "lost").await;
+        assert!(kept < 8 * LOST as usize, "the power failure has lost nothing");
+
+        story.cluster.net.heal();
+        assert!(story.catch_up().await);
+        let survivor = client(&story, SURVIVOR);
+        lead_all_shards(&survivor).await;
+        write(&survivor, "after", OK, 2).await;
+
+        until_async("both writes", async || counted(&survivor, "after").await == 16).await;
+        assert_eq!(counted(&survivor, "lost").await, kept);
+        story.close().await;
+    });
+}
+
+#[test]
+fn late_events_of_lost_entries_hide_no_later_alert() {
+    super::scene(async || {
+        let story = lose_entries().await;
+        let restarted = client(&story, VICTIMS[0]);
+        write(&restarted, "after", OK, 1).await;
+
+        story.cluster.net.heal();
+        for host in hosts("lost") {
+            story.receivers.wait_for("script", &host, CRITICAL).await;
+        }
+
+        // Leaders compare their logs with the published events twice a second.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        write(&restarted, "after", CRITICAL, 2).await;
+        for host in hosts("after") {
+            story.receivers.wait_for("script", &host, CRITICAL).await;
+        }
+        story.close().await;
+    });
+}
