@@ -10,6 +10,8 @@ use std::time::Duration;
 /// Longer than the shortest stall.
 const STALL: Duration = Duration::from_secs(6);
 
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(2);
+
 const SCRIPT: &str = "stream|from().measurement('m')|cumulativeSum('v').as('sum')|httpOut('sum')";
 
 fn define_sum(server: &Server) {
@@ -105,11 +107,12 @@ fn the_retry_of_a_write_whose_client_has_gone_counts_once() {
     // Whether the server applies a closed request, and which attempt it reads first, varies from write to write.
     let bodies: Vec<String> = (1..=20).map(|time| format!("m v=1 {time}")).collect();
     pause(&server);
-    for body in bodies.iter().chain(&bodies) {
-        drop(send(&site, "Telegraf", body));
+    for _ in 0..2 {
+        let attempts: Vec<TcpStream> = bodies.iter().map(|body| send(&site, "Telegraf", body)).collect();
+        sleep(CLIENT_TIMEOUT);
+        drop(attempts);
     }
 
-    sleep(Duration::from_millis(200));
     let retries: Vec<TcpStream> = bodies.iter().map(|body| send(&site, "Telegraf", body)).collect();
     server.signal(libc::SIGCONT);
 

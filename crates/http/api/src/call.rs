@@ -68,6 +68,11 @@ impl Call {
         self.parts.extensions.get().copied()
     }
 
+    /// See [`Socket::arrival`].
+    pub(crate) fn arrival(&self) -> Option<engine::Arrival> {
+        self.socket()?.arrival(self.header(http::header::CONTENT_LENGTH).parse().ok())
+    }
+
     /// Not decoded.
     pub fn query(&self) -> &str {
         self.parts.uri.query().unwrap_or_default()

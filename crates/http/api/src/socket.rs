@@ -1,19 +1,15 @@
 //! What the kernel knows about the connection of a request.
 
-use engine::{Arrival, Attempt};
-use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd, RawFd};
+use engine::{Arrival, Attempt, CLIENT_TIMEOUT_MIN};
+use std::os::fd::{AsRawFd, RawFd};
 use std::time::{Duration, Instant};
 
 /// States of a connection, from `linux/tcp_states.h`.
 const TCP_ESTABLISHED: u8 = 1;
-const TCP_CLOSE: u8 = 7;
+const TCP_CLOSE_WAIT: u8 = 8;
 
-/// A client that closes its side this long after its request has timed out, even if a proxy still reads the response.
-const CLIENT_TIMEOUT_MILLIS_MIN: u32 = 1000;
-
-/// Longest wait for a client that has closed its side to acknowledge or reset the response.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// A body up to this size fits into the socket's buffer, so it arrives even while nothing reads it.
+const BUFFERED_BYTES_MAX: u64 = 32 << 10;
 
 /// The TCP socket of a request. It is valid only while the request's handler runs, which the connection owns.
 #[derive(Clone, Copy)]
@@ -24,40 +20,31 @@ impl Socket {
         Socket(stream.as_raw_fd())
     }
 
-    /// Call this before the body is read.
-    pub fn arrival(self) -> Option<Arrival> {
+    /// Call this before the body is read. Returns `None` for a client that has closed its side without waiting for the
+    /// response: it will not retry.
+    pub fn arrival(self, body_bytes: Option<u64>) -> Option<Arrival> {
         let read = Instant::now();
         let info = self.info()?;
         let ago = |millis: u32| read.checked_sub(Duration::from_millis(millis.into()));
-        Some(Arrival {
-            read,
-            received: ago(info.tcpi_last_data_recv)?,
-            earliest: ago(info.tcpi_last_data_sent)?,
-            is_closed: info.tcpi_state != TCP_ESTABLISHED,
-        })
+        let received = ago(info.tcpi_last_data_recv)?;
+
+        // A FIN carries the last acknowledgement. The kernel does not record the time of a reset.
+        let is_closed = info.tcpi_state != TCP_ESTABLISHED;
+        let closed = if info.tcpi_state == TCP_CLOSE_WAIT { ago(info.tcpi_last_ack_recv)? } else { read };
+        if is_closed && closed < received + CLIENT_TIMEOUT_MIN {
+            return None;
+        }
+
+        let is_buffered = body_bytes.is_some_and(|bytes| bytes <= BUFFERED_BYTES_MAX);
+        let earliest = if is_buffered { received } else { ago(info.tcpi_last_data_sent)? };
+        Some(Arrival { read, received, earliest, is_closed })
     }
 
     /// Ends an attempt according to whether its client gets the response. Call this just before the response is sent.
-    pub fn conclude(self, mut attempt: Attempt) {
-        let closed = self.info().filter(|info| info.tcpi_state != TCP_ESTABLISHED);
-        let Some(info) = closed else { return attempt.responded() };
-
-        // The last acknowledgement came with the client's FIN.
-        let waited_millis = info.tcpi_last_data_recv.saturating_sub(info.tcpi_last_ack_recv);
-        if info.tcpi_state == TCP_CLOSE || waited_millis >= CLIENT_TIMEOUT_MILLIS_MIN {
-            return drop(attempt);
+    pub fn conclude(self, attempt: Attempt) {
+        if self.info().is_none_or(|info| info.tcpi_state == TCP_ESTABLISHED) {
+            attempt.responded();
         }
-
-        // SAFETY: the socket is open while the handler runs.
-        let borrowed = unsafe { BorrowedFd::borrow_raw(self.0) };
-        let Ok(duplicate) = borrowed.try_clone_to_owned() else { return attempt.responded() };
-
-        attempt.expect_retry();
-        tokio::spawn(async move {
-            if is_response_acknowledged(duplicate).await {
-                attempt.responded();
-            }
-        });
     }
 
     fn info(self) -> Option<libc::tcp_info> {
@@ -77,20 +64,4 @@ impl Socket {
         };
         (result == 0).then_some(info)
     }
-}
-
-/// Distinguishes a half-closed connection from a closed one, whose peer resets it instead of acknowledging the response.
-async fn is_response_acknowledged(socket: OwnedFd) -> bool {
-    let deadline = Instant::now() + CLOSE_TIMEOUT;
-    let is_closing = || Socket::of(&socket).info().is_some_and(|info| info.tcpi_state != TCP_CLOSE);
-    while is_closing() && Instant::now() < deadline {
-        tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
-    }
-
-    let mut unacknowledged: libc::c_int = 0;
-    // SAFETY: the kernel writes one integer.
-    let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ, &raw mut unacknowledged) };
-
-    // The FIN counts as one byte.
-    result != 0 || unacknowledged <= 1
 }

@@ -57,7 +57,7 @@ pub use member::options::{
 };
 pub use member::trial::withheld;
 pub use member::{summaries, targets, task_stats, trends};
-pub use retries::Attempt;
+pub use retries::{Attempt, CLIENT_TIMEOUT_MIN};
 pub use script_queue::SCRIPT_BYTES_MAX;
 pub use shard::{clock, definition};
 pub use stalls::Arrival;

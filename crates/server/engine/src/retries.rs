@@ -31,6 +31,9 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_64_with_seed};
 /// The cluster version that has the calls of this module.
 const CALLS_VERSION: u32 = 5;
 
+/// A client that goes sooner after its request has not timed out. It does not wait for responses, and never retries.
+pub const CLIENT_TIMEOUT_MIN: Duration = Duration::from_millis(900);
+
 /// Digests are collected for this long, so that an overloaded member makes few calls.
 const ANNOUNCE_DELAY: Duration = Duration::from_millis(10);
 
@@ -294,7 +297,7 @@ impl Attempt {
     }
 
     /// Makes identical writes on all members wait for the outcome of this one.
-    pub fn expect_retry(&mut self) {
+    pub(crate) fn expect_retry(&mut self) {
         if let Some(progress) = &mut self.progress
             && progress.holder.is_none()
         {
@@ -305,6 +308,10 @@ impl Attempt {
 
     /// The client has its response, so an identical write counts again.
     pub fn responded(mut self) {
+        self.forget();
+    }
+
+    fn forget(&mut self) {
         // A failed retry leaves its original to the next one.
         if let Some(progress) = self.progress.take_if(|progress| !progress.is_unfinished_retry)
             && let Some(holder) = progress.holder
@@ -316,6 +323,10 @@ impl Attempt {
 
 impl Drop for Attempt {
     fn drop(&mut self) {
+        if self.arrival.received.elapsed() < CLIENT_TIMEOUT_MIN {
+            self.forget();
+        }
+
         self.expect_retry();
         if let Some(progress) = self.progress.take()
             && let Some(holder) = progress.holder

@@ -17,7 +17,8 @@ pub struct Arrival {
     pub read: Instant,
     /// When the kernel had last received data on the connection, as of `read`.
     pub received: Instant,
-    /// When the connection was opened, or its previous response was sent.
+    /// The earliest time at which the client can have sent it. For a large body, that is when the connection was opened or
+    /// its previous response was sent.
     pub earliest: Instant,
     /// The client had already closed its side of the connection.
     pub is_closed: bool,
@@ -45,7 +46,7 @@ impl Stalls {
         state.last_stall_end
     }
 
-    /// Whether a request has waited during a stall.
+    /// Whether a request has waited during a stall for so long that its client may have timed out.
     pub fn has_delayed(&self, arrival: Arrival, now: Instant) -> bool {
         // After a stall, a request may run before any timer does.
         let Some(stall_end) = self.note_progress(now) else { return false };
@@ -53,7 +54,7 @@ impl Stalls {
         // The rest of a body that has filled the socket's buffer arrives only after the stall, and looks recent.
         let is_waking_up = arrival.read < stall_end + WAKE_UP_TIME;
         let sent = if is_waking_up { arrival.earliest } else { arrival.received };
-        sent + WAKE_UP_TIME < stall_end
+        sent + STALL_MIN < stall_end + WAKE_UP_TIME
     }
 }
 
@@ -76,6 +77,7 @@ mod tests {
             ("in the accept queue", 15, 15, 32, 32, true),
             ("in progress", 12, 12, 12, 32, true),
             ("a full socket buffer", 15, 32, 32, 32, true),
+            ("sent just before the end", 30, 30, 32, 32, false),
             ("a new connection", 32, 32, 32, 32, false),
             ("read late", 15, 15, 35, 35, true),
             ("a new request on an old connection", 10, 35, 35, 35, false),

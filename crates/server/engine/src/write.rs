@@ -254,7 +254,15 @@ impl<'e> Write<'e> {
             return Ok(());
         }
 
-        let committed = attempt.admit(xxh3_64_with_seed(&[self.precision as u8], self.destination)).await?;
+        // If tasks have changed meanwhile, a shard can need points that the original did not give it.
+        let mut parameters = xxh3_64_with_seed(&[self.precision as u8], self.destination);
+        for (shard, runs) in lanes.iter() {
+            let points: u64 = runs.iter().map(|run| run.times.len() as u64).sum();
+            parameters = xxh3_64_with_seed(&shard.to_le_bytes(), parameters);
+            parameters = xxh3_64_with_seed(&points.to_le_bytes(), parameters);
+        }
+
+        let committed = attempt.admit(parameters).await?;
         lanes.retain(|(shard, _)| !committed.contains(shard));
 
         // The write may have waited for its original.
@@ -280,7 +288,11 @@ impl<'e> Write<'e> {
 
             // Dropping the commit keeps the points from being sent to the shard's next leader.
             if self.request.is_stale() {
-                return Err(WriteError::Unconfirmed(limit, STALLED.to_owned()));
+                let waited = limit.saturating_sub(deadline.duration_since(Instant::now()));
+                return Err(WriteError::Unconfirmed(
+                    Duration::from_secs(waited.as_secs()),
+                    STALLED.to_owned(),
+                ));
             }
             if next_check == deadline {
                 return Err(WriteError::Unconfirmed(limit, self.engine.membership.explain_timeout(shard)));

@@ -1,6 +1,6 @@
 //! Retries of writes that have no idempotency key.
 
-use engine::{Arrival, Attempt, WriteError};
+use engine::{Arrival, Attempt, CLIENT_TIMEOUT_MIN, WriteError};
 use futures::future::join_all;
 use line::Precision;
 use std::time::{Duration, Instant};
@@ -10,9 +10,11 @@ use test_support::until_async;
 const SUM: &str =
     "stream|from().measurement('m').groupBy('host')|cumulativeSum('v').as('sum')|httpOut('sum')";
 
+/// The arrival of a request whose client has waited long enough to time out.
 fn arrival() -> Arrival {
-    let now = Instant::now();
-    Arrival { read: now, received: now, earliest: now, is_closed: false }
+    let read = Instant::now();
+    let received = read.checked_sub(CLIENT_TIMEOUT_MIN).expect("a time");
+    Arrival { read, received, earliest: received, is_closed: false }
 }
 
 async fn try_write(member: &Member, arrival: Arrival, lines: &str) -> Result<Attempt, WriteError> {
@@ -62,6 +64,21 @@ async fn only_one_identical_body_with_timestamps_is_a_retry() {
     try_write(server, retry, lines).await.expect("accepted").responded();
     assert!(try_write(server, original, lines).await.is_err());
     assert!(has_sum(&members, "overtaken", 1).await);
+
+    // A client that goes without waiting does not retry. The time lies ahead, so that no delay makes it wait.
+    for _ in 0..3 {
+        let unawaited = Arrival { received: Instant::now() + test_support::LIMIT, ..arrival() };
+        drop(try_write(server, unawaited, "m,host=unawaited v=1 1").await);
+    }
+    assert!(has_sum(&members, "unawaited", 3).await);
+
+    // The original has not logged the points of a task that is defined before the retry.
+    let lines = "m,host=rerouted v=1 1\nn,host=rerouted v=1 1";
+    drop(write(server, lines).await);
+    server.define("later", &SUM.replace("'m'", "'n'")).await;
+    write(server, lines).await.responded();
+    server.engine.settle().await;
+    assert_eq!(server.rows("later", "sum").await.len(), 1);
 
     join_all(members.map(Member::stop)).await;
 }

@@ -7,7 +7,6 @@ use crate::body;
 use crate::call::Call;
 use crate::query;
 use crate::reply::{Content, Reply};
-use crate::socket::Socket;
 use engine::{Engine, WriteError};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
@@ -211,7 +210,7 @@ async fn ingest<T: Send>(
     packed: impl Fn(&[u8]) -> Result<EncodedBody<'_>, Error> + Send + Sync,
     parse: impl Fn(&[u8], &mut Lines<'_>) -> Result<T, Error> + Send + Sync,
 ) -> Result<(ConversionStats, T), Reply> {
-    let arrival = call.socket().and_then(Socket::arrival);
+    let arrival = call.arrival();
     let body = call.read_body(BODY_BYTES_MAX).await?;
     let bytes_max = call.body_length_max(BODY_BYTES_MAX);
 

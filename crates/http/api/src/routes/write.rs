@@ -10,7 +10,6 @@ use self::read::{Reader, Text};
 use crate::body::{self, BodyError};
 use crate::call::Call;
 use crate::reply::Reply;
-use crate::socket::Socket;
 use api_types::BASE;
 use engine::{WriteError, WriteReceipt};
 use files::EncodingError;
@@ -175,7 +174,7 @@ async fn ingest(
     let Destination { db, rp, precision } = destination;
     let engine = call.server.engine.clone();
     let begun = Instant::now();
-    let arrival = call.socket().and_then(Socket::arrival);
+    let arrival = call.arrival();
     let mut attempt = None;
 
     let mut target = if db.is_empty() {
