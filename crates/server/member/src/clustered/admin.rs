@@ -118,7 +118,9 @@ impl Member {
     }
 
     fn member_views(&self) -> Vec<MemberView> {
-        let unusable_services = self.host.unusable_services();
+        // A witness sends no notifications.
+        let unusable_services =
+            if self.options.is_witness() { Vec::new() } else { self.host.unusable_services() };
         let returned_empty = self.returned_empty();
         let catalog = self.catalog();
         let seen = self.network.seen();

@@ -14,26 +14,29 @@ use parking_lot::Mutex;
 use shard::clock::wall;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 use store::{Batch, DataDir, Family, State};
 use tokio::task::block_in_place;
 
 /// Key of the promise, stored alongside Raft's own state.
 const PROMISE: &[u8] = b"founder";
 
+/// A member that fails during the bootstrap keeps the others from being ready for at most this long.
+const INITIAL_VOTERS_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The bootstrap candidate that this member waits for, which may be itself. It survives restarts.
 pub struct Promise {
     state: Arc<State>,
     candidate: Mutex<Option<BootstrapCandidate>>,
-    /// This process has granted it, and so takes part in a bootstrap.
-    is_new: AtomicBool,
+    /// Set if this process has granted it, and so takes part in a bootstrap.
+    granted_at: Mutex<Option<Instant>>,
 }
 
 impl Promise {
     pub fn open(state: Arc<State>) -> Result<Promise, Error> {
         let candidate = state.get(Family::Raft, PROMISE)?.map(|bytes| wire::decode(&bytes));
         let candidate = candidate.transpose().map_err(Error::cluster)?;
-        Ok(Promise { state, candidate: Mutex::new(candidate), is_new: AtomicBool::new(false) })
+        Ok(Promise { state, candidate: Mutex::new(candidate), granted_at: Mutex::default() })
     }
 
     pub fn candidate(&self) -> Option<BootstrapCandidate> {
@@ -51,7 +54,7 @@ impl Promise {
         batch.put(Family::Raft, PROMISE, wire::encode(to));
         self.state.write(&batch, true).map_err(Failure::transient)?;
         *candidate = Some(to.clone());
-        self.is_new.store(true, Relaxed);
+        *self.granted_at.lock() = Some(Instant::now());
         Ok(())
     }
 
@@ -61,7 +64,7 @@ impl Promise {
         if candidate.as_ref() == Some(to) {
             self.state.delete_prefix(Family::Raft, PROMISE, true).map_err(Failure::transient)?;
             *candidate = None;
-            self.is_new.store(false, Relaxed);
+            *self.granted_at.lock() = None;
         }
         Ok(())
     }
@@ -179,7 +182,7 @@ impl Member {
             std::fs::create_dir_all(empty.log_dir()).map_err(Failure::transient)?;
             let state = Arc::new(State::open(empty.state_dir()).map_err(Failure::transient)?);
             let founder = BootstrapCandidate { id, name: address.to_owned(), attempt: 0 };
-            Promise { state, candidate: Mutex::default(), is_new: AtomicBool::new(false) }.grant(&founder)?;
+            Promise { state, candidate: Mutex::default(), granted_at: Mutex::default() }.grant(&founder)?;
             data_dir.replace_at_next_open().map_err(Failure::transient)
         };
 
@@ -218,7 +221,8 @@ impl Member {
     /// nothing about an older cluster, or one that an operator has shrunk.
     pub(super) fn awaits_initial_voters(&self) -> bool {
         let catalog = self.catalog();
-        if !self.promise.is_new.load(Relaxed) || catalog.removed_members().next().is_some() {
+        let is_new = self.promise.granted_at.lock().is_some_and(|at| at.elapsed() < INITIAL_VOTERS_TIMEOUT);
+        if !is_new || catalog.removed_members().next().is_some() {
             return false;
         }
 

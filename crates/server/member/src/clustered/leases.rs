@@ -37,7 +37,9 @@ struct Lease {
     missed: u32,
     /// Consecutive renewals.
     renewals: u32,
-    /// How often its progress has stopped again since it was listed as stalled.
+    /// It was listed as stalled, and has not lasted the longest probation since.
+    was_stalled: bool,
+    /// How often its progress has stopped again in that time.
     relapses: u32,
 }
 
@@ -66,9 +68,13 @@ impl DutyLeases {
         for sample in samples {
             let lease = self.0.entry(sample.id).or_default();
             lease.is_witness = sample.is_witness;
-            if !listed.contains(&sample.id) {
+            if lease.renewals >= PROBATION_ROUNDS_MAX {
+                lease.was_stalled = false;
                 lease.relapses = 0;
-            } else if lease.renewals > 0 && sample.evidence != Evidence::Progress {
+            }
+
+            lease.was_stalled |= listed.contains(&sample.id);
+            if lease.was_stalled && lease.renewals > 0 && sample.evidence != Evidence::Progress {
                 lease.relapses = lease.relapses.saturating_add(1);
             }
 
@@ -144,7 +150,12 @@ mod tests {
         }
         assert!(leader.stalled_after(PROBATION_ROUNDS * 4, [Progress; 3]).is_empty());
 
-        // The next stall begins with the shortest probation again.
+        // A stall soon afterwards is a relapse too.
+        assert_eq!(leader.stalled_after(1, [Failure, Progress, Progress]), [1]);
+        assert_eq!(leader.stalled_after(PROBATION_ROUNDS * 4, [Progress; 3]), [1]);
+        assert!(leader.stalled_after(PROBATION_ROUNDS_MAX, [Progress; 3]).is_empty());
+
+        // After lasting progress, the probation is the shortest again.
         assert_eq!(leader.stalled_after(1, [Failure, Progress, Progress]), [1]);
         assert!(leader.stalled_after(PROBATION_ROUNDS, [Progress; 3]).is_empty());
     }

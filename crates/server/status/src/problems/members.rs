@@ -115,7 +115,7 @@ pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// Stalled members for which no other rule knows the cause.
+/// Stalled members, unless they have reported a disk failure as the cause.
 pub(super) fn stalled(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let details = &status.details;
     for member in status.members.iter().filter(|member| details.stalled.contains(&member.id)) {
