@@ -174,7 +174,7 @@ pub(crate) fn kept_subscription(influxdb: &str, name: &str) -> Problem {
         format!(
             "not replacing the subscription {name} of InfluxDB {influxdb}, because it has this cluster's address, and the server there cannot be identified"
         ),
-        &format!(
+        format!(
             "if the server that created it is gone, remove it with DROP SUBSCRIPTION; otherwise {ADDRESS_ADVICE}"
         ),
     )
