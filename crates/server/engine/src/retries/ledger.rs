@@ -28,7 +28,7 @@ pub enum Original {
     Abandoned(Vec<u32>),
 }
 
-/// Who has received a write.
+/// The member that received a write.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
     /// This member. The number distinguishes identical writes.
