@@ -381,8 +381,9 @@ impl Server {
             self.seen.events.extend(event_json(&mut self.topics, event, self.clock));
         }
 
-        for Log { level, node, message, pairs, points, .. } in effects.logs {
-            let message = message + &pairs;
+        for log in effects.logs {
+            let message = log.text();
+            let Log { level, node, points, .. } = log;
             if points > 0 {
                 self.seen.first_errors.entry(node).or_insert(message);
             } else {

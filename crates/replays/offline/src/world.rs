@@ -140,11 +140,7 @@ impl World for Watch<'_> {
     fn log(&mut self, line: &Log) {
         // Errors of nodes are counted, and reported at the end.
         if line.points == 0 {
-            self.happened(
-                self.now,
-                &line.node,
-                TaskOutput::Logged(format!("{}{}", line.message, line.pairs)),
-            );
+            self.happened(self.now, &line.node, TaskOutput::Logged(line.text()));
         }
     }
 

@@ -6,6 +6,7 @@ use crate::{Effects, influx, posts};
 use model::Name;
 use pipeline::node::{Call, Influx, NodeResponse, Request};
 use pipeline::nodes::{autoscale, http_post};
+use pipeline::reasons::NodeError;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -102,7 +103,7 @@ impl Effects {
     async fn reject(&self, call: &Call, why: &str) {
         match &call.request {
             Request::Post { .. } => {
-                self.report_error(call, format!("{}: {why}", posts::FAILED), String::new());
+                self.report_error(call, NodeError::new(posts::FAILED, why), String::new());
                 self.respond(call, true, http_post::encode_response(0, &[])).await;
             }
             Request::Influx { what, .. } => {

@@ -28,6 +28,7 @@ use model::Event;
 use outlet::Outlet;
 use parking_lot::Mutex;
 use pipeline::node::{Call, Log, LogLevel, Request, Write};
+use pipeline::reasons::NodeError;
 use scale::Scalers;
 use shard::backlog::Backlog;
 use shard::world::{Checkpoint, World};
@@ -159,18 +160,26 @@ impl Effects {
     }
 
     /// Counts an external error against a node, and logs it as Kapacitor does.
-    fn report_error(&self, call: &Call, message: String, pairs: String) {
+    fn report_error(&self, call: &Call, error: NodeError, pairs: String) {
         let Some(home) = self.home() else { return };
         let task = call.task.clone();
         let node = call.node.clone();
         if let Some(running) = (home.find_task)(&task)
             && let Some(at) = running.names.iter().position(|name| *name == node)
         {
-            running.stats(at).error(1, &message, shard::clock::wall());
+            running.stats(at).error(1, &error, shard::clock::wall());
         }
 
         if !call.quiet {
-            self.log(&Log { level: LogLevel::Error, task, node, message, pairs, points: 1 });
+            self.log(&Log {
+                level: LogLevel::Error,
+                task,
+                node,
+                message: error.what,
+                why: error.why,
+                pairs,
+                points: 1,
+            });
         }
     }
 }

@@ -5,6 +5,7 @@ use handler::http::{Post, PostResponse, post};
 use pipeline::logfmt::pair;
 use pipeline::node::{Call, Request};
 use pipeline::nodes::http_post::{TIMEOUT, encode_response};
+use pipeline::reasons::NodeError;
 use std::time::Duration;
 
 /// Kapacitor's log message for a failed POST.
@@ -13,15 +14,15 @@ pub const FAILED: &str = "failed to POST data";
 impl Effects {
     pub(super) async fn post(&self, call: &Call) {
         let (status, failure) = self.try_post(call).await;
-        if let Some((message, pairs)) = failure {
-            self.report_error(call, message, pairs);
+        if let Some((error, pairs)) = failure {
+            self.report_error(call, error, pairs);
         }
         self.respond(call, true, encode_response(status, &[])).await;
     }
 
-    /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the log message and its
+    /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the error and its
     /// key-value pairs.
-    pub async fn try_post(&self, call: &Call) -> (u16, Option<(String, String)>) {
+    pub async fn try_post(&self, call: &Call) -> (u16, Option<(NodeError, String)>) {
         let Request::Post { url, headers, basic, body, timeout, capture } = &call.request else {
             return (0, None);
         };
@@ -54,9 +55,9 @@ impl Effects {
                 };
                 let mut pairs = String::new();
                 pair(&mut pairs, "code", &status.to_string());
-                (status, Some((format!("POST returned non 2xx status code: {why}"), pairs)))
+                (status, Some((NodeError::new("POST returned non 2xx status code", why), pairs)))
             }
-            Err(why) => (0, Some((format!("{FAILED}: {why}"), String::new()))),
+            Err(why) => (0, Some((NodeError::new(FAILED, why), String::new()))),
         }
     }
 }

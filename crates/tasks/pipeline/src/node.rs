@@ -12,6 +12,7 @@ use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
 use crate::lookback::Lookback;
 use crate::partition::Placement;
+use crate::reasons::NodeError;
 use crate::reshard::{AnyTargets, Targets};
 use crate::state::{AnyStates, GroupState, States, Trailer};
 use crate::stats::NodeStats;
@@ -585,23 +586,17 @@ impl Cx<'_> {
         self.spaces[self.space_out].intern(new)
     }
 
-    /// Counts points that the node could not use, and logs the reason once per entry. The message
-    /// reads `what failed: why`.
-    pub fn error(&mut self, points: u64, message: impl FnOnce() -> String) {
-        self.error_with(points, message, String::new);
+    /// Counts points that the node could not use, and logs the reason once per entry.
+    pub fn error(&mut self, points: u64, error: NodeError) {
+        self.error_with(points, error, String::new);
     }
 
     /// Like [`Self::error`], with more pairs for the log line (see [`Log::pairs`]).
-    pub fn error_with(
-        &mut self,
-        points: u64,
-        message: impl FnOnce() -> String,
-        pairs: impl FnOnce() -> String,
-    ) {
+    pub fn error_with(&mut self, points: u64, error: NodeError, pairs: impl FnOnce() -> String) {
         self.errors += points;
         let stats = self.stats;
         let name = self.name;
-        self.error_of((stats, name), points, message(), pairs);
+        self.error_of((stats, name), points, error, pairs);
     }
 
     /// Like [`Self::error_with`], for another node whose work this one does, or for an error that does not mean
@@ -610,10 +605,10 @@ impl Cx<'_> {
         &mut self,
         (stats, name): (&NodeStats, &Name),
         points: u64,
-        message: String,
+        error: NodeError,
         pairs: impl FnOnce() -> String,
     ) {
-        stats.error(points, &message, self.now);
+        stats.error(points, &error, self.now);
         if self.quiet {
             return;
         }
@@ -622,7 +617,8 @@ impl Cx<'_> {
             level: LogLevel::Error,
             task: self.task.clone(),
             node: name.clone(),
-            message,
+            message: error.what,
+            why: error.why,
             pairs: pairs(),
             points,
         });

@@ -2,6 +2,7 @@
 
 use model::Time;
 use serde::{Deserialize, Serialize};
+use std::fmt::{self, Display};
 
 /// Maximum number of reasons for one node.
 pub const REASONS_MAX: usize = 16;
@@ -14,6 +15,34 @@ const SEPARATOR: &str = ": ";
 
 /// Longest example, in bytes.
 const EXAMPLE_MAX: usize = 500;
+
+/// An error of a running node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeError {
+    /// What failed. Errors are counted, and log lines merged, by this part.
+    pub what: String,
+    /// The cause, which may differ from point to point.
+    pub why: Option<String>,
+}
+
+impl NodeError {
+    pub fn new(what: impl Into<String>, why: impl Display) -> NodeError {
+        NodeError { what: what.into(), why: Some(why.to_string()) }
+    }
+
+    pub fn without_cause(what: impl Into<String>) -> NodeError {
+        NodeError { what: what.into(), why: None }
+    }
+}
+
+impl Display for NodeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.why {
+            Some(why) => write!(f, "{}{SEPARATOR}{why}", self.what),
+            None => f.write_str(&self.what),
+        }
+    }
+}
 
 /// Points that a node could not use for one reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,24 +90,15 @@ impl Reason {
     }
 }
 
-/// Splits a node's error into what failed and why.
-pub(crate) fn split_error(message: &str) -> (&str, Option<&str>) {
-    match message.split_once(SEPARATOR) {
-        Some((what, why)) => (what, Some(why)),
-        None => (message, None),
-    }
-}
-
 /// The reasons of one node, in the order in which they were first met.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reasons(Vec<Reason>);
 
 impl Reasons {
-    /// Counts points. A message reads `what failed: why`.
-    pub fn add(&mut self, message: &str, points: u64, at: Time) {
-        let (what, why) = split_error(message);
-        let last = why.unwrap_or_default();
-        self.note(Reason { what: cut(what).into(), points, last: cut(last).into(), at });
+    /// Counts points.
+    pub fn add(&mut self, error: &NodeError, points: u64, at: Time) {
+        let last = error.why.as_deref().unwrap_or_default();
+        self.note(Reason { what: cut(&error.what).into(), points, last: cut(last).into(), at });
     }
 
     /// Adds the reasons of another instance of the node.
@@ -127,9 +147,9 @@ mod tests {
     #[test]
     fn points_are_counted_by_reason_with_the_last_example() {
         let mut reasons = Reasons::default();
-        reasons.add("no field: \"a\" is missing", 2, 10);
-        reasons.add("no time", 1, 11);
-        reasons.add("no field: \"b\" is missing", 3, 12);
+        reasons.add(&NodeError::new("no field", "\"a\" is missing"), 2, 10);
+        reasons.add(&NodeError::without_cause("no time"), 1, 11);
+        reasons.add(&NodeError::new("no field", "\"b\" is missing"), 3, 12);
         let mut both = reasons.clone();
         both.merge(&reasons);
         let counted: Vec<(&str, u64, &str, Time)> =
@@ -139,16 +159,17 @@ mod tests {
 
     #[test]
     fn missing_values_are_decoded() {
-        for (message, kind, name) in [
-            ("failed: reference \"a\" is missing value", ReasonKind::MissingValue, Some("a")),
-            ("failed: missing value: \"b\"", ReasonKind::MissingValue, Some("b")),
-            ("tag c is missing from point", ReasonKind::MissingValue, None),
-            ("failed: \"d\" is not a number", ReasonKind::Other, None),
+        for (what, why, kind, name) in [
+            ("failed", "reference \"a\" is missing value", ReasonKind::MissingValue, Some("a")),
+            ("failed", "missing value: \"b\"", ReasonKind::MissingValue, Some("b")),
+            ("tag c is missing from point", "", ReasonKind::MissingValue, None),
+            ("failed", "\"d\" is not a number", ReasonKind::Other, None),
         ] {
             let mut reasons = Reasons::default();
-            reasons.add(message, 1, 0);
+            reasons.add(&NodeError::new(what, why), 1, 0);
 
             let reason = reasons.latest().unwrap();
+            let message = if why.is_empty() { what.to_owned() } else { format!("{what}: {why}") };
             assert_eq!(reason.message(), message);
             assert_eq!(reason.kind(), kind, "{message}");
             assert_eq!(reason.missing_name().as_deref(), name, "{message}");
@@ -159,7 +180,7 @@ mod tests {
     fn the_number_of_reasons_is_bounded() {
         let mut reasons = Reasons::default();
         for n in 0..1000 {
-            reasons.add(&format!("reason {n} {}: é{}", "x".repeat(1000), "é".repeat(1000)), 1, n);
+            reasons.add(&NodeError::new(format!("reason {n} {}", "x".repeat(1000)), "é".repeat(1001)), 1, n);
         }
         assert_eq!(reasons.iter().count(), REASONS_MAX);
         assert_eq!(reasons.iter().map(|reason| reason.points).sum::<u64>(), 1000);

@@ -2,6 +2,7 @@
 
 use crate::memory::Allowance;
 use crate::node::Cx;
+use crate::reasons::NodeError;
 use crate::state::{GroupState, States};
 use lambda::{Errors, Input, Lambda, State};
 use model::{Column, Field, Mask, Name, Rows};
@@ -77,7 +78,7 @@ impl Predicate {
     ) -> Verdicts {
         let verdicts = self.judge(cx, rows, group, states, slot, part);
         if let Some((_, first)) = verdicts.errors.kept().first() {
-            cx.error(verdicts.errors.count() as u64, || format!("{}: {first}", self.what_failed));
+            cx.error(verdicts.errors.count() as u64, NodeError::new(self.what_failed, first));
         }
         verdicts
     }

@@ -410,8 +410,7 @@ pub(crate) fn merge_repeated_errors(logs: &mut Vec<Log>, first: usize) {
             continue;
         }
 
-        let what = log.message.split_once(": ").map_or(&*log.message, |(what, _)| what);
-        let at = *positions.entry((log.node.clone(), what.to_owned())).or_insert(logs.len());
+        let at = *positions.entry((log.node.clone(), log.message.clone())).or_insert(logs.len());
         match logs.get_mut(at) {
             Some(same) => same.points += log.points,
             None => logs.push(log),

@@ -3,7 +3,7 @@
 
 use crate::counter::Counter;
 use crate::health::{Health, Verdict};
-use crate::reasons::{Reason, Reasons};
+use crate::reasons::{NodeError, Reason, Reasons};
 use crate::recent::RecentResults;
 use model::Time;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -63,9 +63,9 @@ impl NodeStats {
 
     /// Counts points that the node could not use. The message reads `what failed: why`; `at` is the
     /// clock of the entry that contained them.
-    pub fn error(&self, points: u64, message: &str, at: Time) {
+    pub fn error(&self, points: u64, error: &NodeError, at: Time) {
         self.errors.fetch_add(points, Relaxed);
-        self.reasons().add(message, points, at);
+        self.reasons().add(error, points, at);
     }
 
     pub fn reasons(&self) -> MutexGuard<'_, Reasons> {

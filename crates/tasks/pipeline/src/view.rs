@@ -6,6 +6,7 @@ use crate::group::GroupTable;
 use crate::memory::Allowance;
 use crate::node::needs::Source;
 use crate::partition::Placement;
+use crate::reasons::NodeError;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
 use lambda::{Binding, Env, Errors, Input, Lambda, RequiredTags, State, States};
@@ -80,7 +81,7 @@ pub struct Selection {
     /// Number of points that reached the source, including those that the filter dropped.
     pub arrived: u64,
     /// Number of points on which the filter failed, and the first error.
-    pub failed: (u64, Option<String>),
+    pub failed: (u64, Option<NodeError>),
     /// For each space that was asked for: the groups of the points, and one past the highest.
     groups: Vec<(usize, Arc<Vec<u32>>, u32)>,
 }
@@ -224,7 +225,7 @@ impl View {
         Selection { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
     }
 
-    fn filter_rows(&mut self, rows: &Rows, at: &ViewContext<'_>) -> (Rows, (u64, Option<String>)) {
+    fn filter_rows(&mut self, rows: &Rows, at: &ViewContext<'_>) -> (Rows, (u64, Option<NodeError>)) {
         let Some(filter) = self.filter.clone() else { return (rows.clone(), (0, None)) };
         let TagColumn::Series(series) = &rows.tags else { unreachable!("a source run has series") };
 
@@ -268,14 +269,14 @@ fn filter_by_row(
     rows: &Rows,
     at: &ViewContext<'_>,
     binding: &mut Binding,
-) -> (Vec<u32>, (u64, Option<String>)) {
+) -> (Vec<u32>, (u64, Option<NodeError>)) {
     let mut passed = Vec::new();
     let mut errors = Errors::new();
     let input = Input::new(rows, at.series, at.env);
     filter.predicate_rows(&input, binding, &mut FilterStates(at, State::default()), &mut passed, &mut errors);
     let keep = (0..rows.len() as u32).filter(|&row| passed[row as usize]).collect();
     let first = errors.kept().first();
-    (keep, (errors.count() as u64, first.map(|(_, e)| format!("{FILTER_FAILED}: {e}"))))
+    (keep, (errors.count() as u64, first.map(|(_, e)| NodeError::new(FILTER_FAILED, e))))
 }
 
 impl IncomingRun {

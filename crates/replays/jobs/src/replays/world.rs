@@ -95,7 +95,7 @@ impl World for ReplayWorld {
             Request::Post { .. } => {
                 let posted = self.engine.runtime.block_on(self.engine.host.effects.try_post(call));
                 let (status, failure) = posted;
-                let failure = failure.map_or(Ok(()), |(message, pairs)| Err(format!("{message}{pairs}")));
+                let failure = failure.map_or(Ok(()), |(error, pairs)| Err(format!("{error}{pairs}")));
                 (http_post::encode_response(status, &[]), failure)
             }
             Request::Influx { .. } if self.engine.host.effects.withholds(call) => {

@@ -5,6 +5,7 @@
 
 use crate::logfmt::pair;
 use crate::node::{Cx, Log, LogLevel};
+use crate::reasons::NodeError;
 use std::collections::VecDeque;
 
 /// The largest backlog of one node of one shard. A point or a mark counts as one, and a batch as
@@ -53,6 +54,7 @@ impl Limit {
             task: cx.task.clone(),
             node: cx.name.clone(),
             message: format!("{TOO_MANY}: the oldest are sent on"),
+            why: None,
             pairs,
             points: 0,
         });
@@ -61,7 +63,8 @@ impl Limit {
     /// Counts points that were dropped because too many wait.
     pub fn dropped(self, cx: &mut Cx<'_>, points: usize) {
         if points > 0 {
-            cx.error(points as u64, || format!("{TOO_MANY}: the oldest of more than {} are dropped", self.0));
+            let why = format!("the oldest of more than {} are dropped", self.0);
+            cx.error(points as u64, NodeError::new(TOO_MANY, why));
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
-use crate::reasons::split_error;
 use model::{Event, Identity, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -195,8 +194,10 @@ pub struct Log {
     pub level: LogLevel,
     pub task: Name,
     pub node: Name,
-    /// For errors, `what failed: why`.
+    /// For errors, what failed.
     pub message: String,
+    /// The cause of an error, if it has one.
+    pub why: Option<String>,
     /// ` key=value` pairs, one after another.
     pub pairs: String,
     /// Number of points that an error is about. 0 for other lines.
@@ -207,11 +208,8 @@ impl Log {
     /// The message and the pairs as Kapacitor logs them, with the reason of an error as a separate
     /// pair. The number of points is added if it is more than one.
     pub fn parts(&self) -> (&str, String) {
-        let message = self.message.as_str();
         let mut pairs = String::new();
-        let (message, why) = if self.points > 0 { split_error(message) } else { (message, None) };
-
-        if let Some(why) = why {
+        if let Some(why) = &self.why {
             pair(&mut pairs, "err", why);
         }
 
@@ -219,7 +217,15 @@ impl Log {
         if self.points > 1 {
             pair(&mut pairs, "points", &self.points.to_string());
         }
-        (message, pairs)
+        (&self.message, pairs)
+    }
+
+    /// The message, the cause and the pairs as one string.
+    pub fn text(&self) -> String {
+        match &self.why {
+            Some(why) => format!("{}: {why}{}", self.message, self.pairs),
+            None => format!("{}{}", self.message, self.pairs),
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::Time;
 use serde::{Deserialize, Serialize};
@@ -185,7 +186,7 @@ impl Operator {
 }
 
 fn report_late(cx: &mut Cx<'_>, points: usize) {
-    cx.error(points as u64, || "late point dropped: older than the last barrier of its group".into());
+    cx.error(points as u64, NodeError::new("late point dropped", "older than the last barrier of its group"));
 }
 
 impl Node for Operator {

@@ -4,6 +4,7 @@ use crate::args::Args;
 use crate::edge::Message;
 use crate::logfmt::pair;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Column, Data, Rows, Value};
 use serde::{Deserialize, Serialize};
@@ -177,8 +178,9 @@ impl MissingFields {
                 pair(&mut pairs, "field", field);
                 pairs
             };
-            let why = || format!("Invalid field in change detect: expected field {field} not found");
-            cx.error_with(points, why, pairs);
+            let error =
+                NodeError::new("Invalid field in change detect", format!("expected field {field} not found"));
+            cx.error_with(points, error, pairs);
         }
     }
 }

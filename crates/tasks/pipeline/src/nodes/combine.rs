@@ -18,6 +18,7 @@ use crate::merge::queue::RowQueue;
 use crate::merge::{Pick, gather};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
 use choose::combinations;
@@ -379,9 +380,6 @@ fn part(states: &mut Vec<lambda::State>, at: usize) -> &mut lambda::State {
 
 #[cold]
 fn refuse(cx: &mut Cx<'_>, points: u64, choices: u128, max: i64) {
-    cx.error(points, || {
-        format!(
-            "refusing to perform combination: total combinations {choices} exceeds max combinations {max}"
-        )
-    });
+    let why = format!("total combinations {choices} exceeds max combinations {max}");
+    cx.error(points, NodeError::new("refusing to perform combination", why));
 }

@@ -6,6 +6,7 @@ use crate::edge::{Message, Run};
 use crate::logfmt::pair;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Column, Rows, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -153,12 +154,12 @@ impl UnusablePoints {
 
     fn report(self, cx: &mut Cx<'_>, field: &str) {
         let UnusablePoints(points, Some(why)) = self else { return };
-        let what = || "cannot perform derivative: ".to_string();
+        let what = "cannot perform derivative";
         let kind = match why {
             SkipReason::Kind(kind) => kind,
-            SkipReason::NoTime => return cx.error(points, || what() + "elapsed time was 0"),
+            SkipReason::NoTime => return cx.error(points, NodeError::new(what, "elapsed time was 0")),
             SkipReason::Late => {
-                return cx.error(points, || what() + "the point is older than the one before it");
+                return cx.error(points, NodeError::new(what, "the point is older than the one before it"));
             }
         };
 
@@ -168,6 +169,6 @@ impl UnusablePoints {
             pair(&mut pairs, "type", kind);
             pairs
         };
-        cx.error_with(points, || what() + "field is the wrong type", pairs);
+        cx.error_with(points, NodeError::new(what, "field is the wrong type"), pairs);
     }
 }

@@ -5,6 +5,7 @@ use crate::args::Args;
 use crate::edge::{Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::rowwise::{Expression, compile_lambda};
 use crate::state::States;
 use model::{Column, Field, Mask, Name, Rows, TagColumn, TagSet, Value};
@@ -136,7 +137,7 @@ fn state_of(
 /// With `quiet()`, errors are not even counted.
 fn fail(cx: &mut Cx<'_>, points: u64, why: impl FnOnce() -> String) {
     if !cx.quiet {
-        cx.error(points, || format!("{WHAT_FAILED}: {}", why()));
+        cx.error(points, NodeError::new(WHAT_FAILED, why()));
     }
 }
 

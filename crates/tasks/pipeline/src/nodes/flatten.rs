@@ -14,6 +14,7 @@ use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use columns::{ColumnBuilder, Naming, PrefixedRows};
 use model::{Name, Origin, OriginColumn, Rows, TagColumn, Time, Value};
@@ -278,7 +279,7 @@ fn report(cx: &mut Cx<'_>, set: &mut Set, naming: &Naming) {
     let missing = std::mem::take(&mut set.missing);
     if missing > 0 {
         let tag = naming.on.get(set.lacks as usize).map_or("", String::as_str);
-        cx.error(missing, || format!("{MISSING}: tag {tag} is missing from point"));
+        cx.error(missing, NodeError::new(MISSING, format!("tag {tag} is missing from point")));
     }
 }
 

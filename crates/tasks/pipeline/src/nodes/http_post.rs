@@ -9,6 +9,7 @@ use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::group::Group;
 use crate::node::{AnyNode, Build, Call, Cx, Definition, Kind, Node, NodeResponse, Request, Server};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::reshard::Targets;
 use crate::rowshape::{batch_row, point_row};
 use crate::state::States;
@@ -215,7 +216,7 @@ impl Post {
         let request = match self.request(row, &cx.env.zone) {
             Ok(request) => request,
             Err(why) => {
-                cx.error(1, || format!("{FAILED}: {why}"));
+                cx.error(1, NodeError::new(FAILED, why));
                 return None;
             }
         };
@@ -313,9 +314,8 @@ impl Node for PostWithCode {
 
         let late = states.get(0).expire_overdue(cx.now);
         if late > 0 {
-            cx.error(late, || {
-                format!("{FAILED}: there was no response in time, or the server was restarted")
-            });
+            let why = "there was no response in time, or the server was restarted";
+            cx.error(late, NodeError::new(FAILED, why));
         }
 
         let flows = self.release(cx, states);
@@ -353,7 +353,7 @@ impl Node for PostWithCode {
         }
         let unanswered = states.get(0).expire_overdue(Time::MAX);
         if unanswered > 0 {
-            cx.error(unanswered, || format!("{FAILED}: the task ended before there was a response"));
+            cx.error(unanswered, NodeError::new(FAILED, "the task ended before there was a response"));
         }
         self.release(cx, states)
     }
@@ -375,9 +375,8 @@ impl PostWithCode {
     ) -> Option<Option<(u64, u32)>> {
         let waiting = states.peek(0).map_or(0, PostQueue::len);
         if waiting >= PENDING_MAX {
-            cx.error(1, || {
-                format!("{FAILED}: {PENDING_MAX} other requests are pending: the receiver is too slow")
-            });
+            let why = format!("{PENDING_MAX} other requests are pending: the receiver is too slow");
+            cx.error(1, NodeError::new(FAILED, why));
             return None;
         }
         let call = self.post.call(cx, row);

@@ -6,6 +6,7 @@ use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::per_series::{PerSeries, is_late, key};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Column, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -97,9 +98,8 @@ impl Node for Increase {
 
         if unusable > 0 {
             let field = &self.fields[0];
-            cx.error(unusable, || {
-                format!("cannot compute an increase: field {field:?} is missing or not a finite number")
-            });
+            let why = format!("field {field:?} is missing or not a finite number");
+            cx.error(unusable, NodeError::new("cannot compute an increase", why));
         }
 
         if kept.is_empty() {

@@ -8,6 +8,7 @@ use crate::edge::{Flow, Message};
 use crate::lines;
 use crate::node::{AnyNode, Build, Call, Cx, Definition, Influx, Kind, Node, NodeResponse, Request};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::reshard::Targets;
 use crate::state::States;
 use flate2::Compression;
@@ -257,10 +258,10 @@ impl Node for Operator {
                 cx.stats.count(POINTS_WRITTEN, written.points - refused);
                 cx.stats.count(WRITE_ERRORS, 1);
                 // InfluxDB does not count all that it refuses.
-                cx.error(refused.max(1), || format!("failed to write points to InfluxDB: {why}"));
+                cx.error(refused.max(1), NodeError::new("failed to write points to InfluxDB", why));
             }
             (Err(RejectedPoints { why, .. }), None) => {
-                cx.error(1, || format!("failed to create database: {why}"))
+                cx.error(1, NodeError::new("failed to create database", why))
             }
         }
         Vec::new()
@@ -309,12 +310,12 @@ impl Operator {
                 Ok(left_out) => {
                     buffer.points += 1;
                     if let Some(left_out) = left_out {
-                        cx.error(1, || format!("failed to write a field to InfluxDB: {left_out}"));
+                        cx.error(1, NodeError::new("failed to write a field to InfluxDB", left_out));
                     }
                 }
                 Err(why) => {
                     buffer.text.truncate(before);
-                    cx.error(1, || format!("failed to write points to InfluxDB: {why}"));
+                    cx.error(1, NodeError::new("failed to write points to InfluxDB", why));
                 }
             }
 
@@ -349,9 +350,8 @@ impl Operator {
         if before >= WAITING_BYTES_MAX {
             cx.stats.count(WRITE_ERRORS, 1);
             self.call(cx, Influx::Dropped { points }, false);
-            return cx.error(points, || {
-                format!("failed to write points to InfluxDB: {before} bytes wait for it already")
-            });
+            let why = format!("{before} bytes wait for it already");
+            return cx.error(points, NodeError::new("failed to write points to InfluxDB", why));
         }
 
         let lines = compress(&text);

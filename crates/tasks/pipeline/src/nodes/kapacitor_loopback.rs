@@ -6,6 +6,7 @@ use crate::lines;
 use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, Write};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Name, Rows, TagSet};
 use std::collections::BTreeMap;
@@ -129,12 +130,12 @@ impl Operator {
                 Ok(left_out) => {
                     written += 1;
                     if let Some(left_out) = left_out {
-                        cx.error(1, || format!("failed to write a field over loopback: {left_out}"));
+                        cx.error(1, NodeError::new("failed to write a field over loopback", left_out));
                     }
                 }
                 Err(why) => {
                     lines.truncate(before);
-                    cx.error(1, || format!("failed to write point over loopback: {why}"));
+                    cx.error(1, NodeError::new("failed to write point over loopback", why));
                 }
             }
 

@@ -7,6 +7,7 @@ use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Rows, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -220,9 +221,8 @@ impl Regression {
         let number = |row: usize| Some((row, finite(&column?.get(row)?)?));
         let values: Vec<_> = (0..rows.len()).filter_map(number).collect();
         if values.len() < rows.len() {
-            let why =
-                || format!("cannot fit a line: field {:?} is missing or not a finite number", self.field);
-            cx.error((rows.len() - values.len()) as u64, why);
+            let why = format!("field {:?} is missing or not a finite number", self.field);
+            cx.error((rows.len() - values.len()) as u64, NodeError::new("cannot fit a line", why));
         }
         values
     }

@@ -88,7 +88,15 @@ impl Operator {
         let task = cx.task.clone();
         let node = cx.name.clone();
         let message = message.to_owned();
-        cx.effects.logs.push(crate::node::Log { level: self.level, task, node, message, pairs, points: 0 });
+        cx.effects.logs.push(crate::node::Log {
+            level: self.level,
+            task,
+            node,
+            message,
+            why: None,
+            pairs,
+            points: 0,
+        });
     }
 
     fn point(&self, cx: &Cx<'_>, run: &Run, row: usize) -> String {

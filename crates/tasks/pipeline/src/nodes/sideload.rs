@@ -19,6 +19,7 @@ use crate::edge::{Flow, Message, Run};
 use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, NodeResponse};
 use crate::properties;
+use crate::reasons::NodeError;
 use crate::reshard::Targets;
 use crate::state::{AnyStates, CHUNK, States};
 use crate::tag_map::TagMap;
@@ -223,7 +224,7 @@ impl Node for Operator {
     ) -> Vec<Flow> {
         match Content::decode(&response.bytes) {
             Ok(content) => replace(states, Arc::new(content)),
-            Err(error) => cx.error(1, || format!("failed to reload the source: {error}")),
+            Err(error) => cx.error(1, NodeError::new("failed to reload the source", error)),
         }
         Vec::new()
     }
@@ -287,7 +288,7 @@ fn report_errors(cx: &mut Cx<'_>, resolved: &[Arc<Resolution>]) {
     // Neighbouring points mostly share their result.
     for same in resolved.chunk_by(Arc::ptr_eq) {
         let Some(((why, pairs), others)) = same[0].problems.split_first() else { continue };
-        cx.error_with(same.len() as u64, || why.clone(), || pairs.clone());
+        cx.error_with(same.len() as u64, why.clone(), || pairs.clone());
         // A point counts only once towards the node's health.
         for (why, pairs) in others {
             cx.error_of((cx.stats, cx.name), same.len() as u64, why.clone(), || pairs.clone());

@@ -9,6 +9,7 @@ use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::per_series::{PerSeries, is_late, key};
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Time, Value};
 use serde::{Deserialize, Serialize};
@@ -128,9 +129,8 @@ impl Node for SumSeries {
 
         if unusable > 0 {
             let field = &self.field;
-            cx.error(unusable, || {
-                format!("cannot sum series: field {field:?} is missing or not a finite number")
-            });
+            let why = format!("field {field:?} is missing or not a finite number");
+            cx.error(unusable, NodeError::new("cannot sum series", why));
         }
         output.into_message()
     }

@@ -380,7 +380,7 @@ impl FusedWindow {
         cx.stats.groups[cx.identity.shard as usize].store(cx.seen.count(), Relaxed);
         let UnusablePoints { points, expected, got } = done.unused;
         if points > 0 {
-            cx.error(points, || why_not(self.function, &self.field, InputKind::Batch, expected, got));
+            cx.error(points, why_not(self.function, &self.field, InputKind::Batch, expected, got));
         }
     }
 }

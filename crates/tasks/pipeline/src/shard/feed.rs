@@ -186,14 +186,15 @@ impl Shard {
 
             operator.stats.health.record(dropped + passed, errors, env.now);
             if errors > 0 {
-                let message = first_error.unwrap_or_default();
-                operator.stats.error(errors, &message, env.now);
+                let error = first_error.unwrap_or_default();
+                operator.stats.error(errors, &error, env.now);
                 if !operator.quiet {
                     effects.logs.push(Log {
                         level: LogLevel::Error,
                         task: task.id.clone(),
                         node: task.names[source.node].clone(),
-                        message,
+                        message: error.what,
+                        why: error.why,
                         pairs: String::new(),
                         points: errors,
                     });

@@ -6,6 +6,7 @@ use super::levels::{SLOTS, enters};
 use super::memory::Memory;
 use super::scope::RowScope;
 use crate::node::Cx;
+use crate::reasons::NodeError;
 use crate::rowwise::{Predicate, Verdicts, compile_lambda};
 use crate::state::States;
 use lambda::Lambda;
@@ -173,24 +174,24 @@ impl<'a> Evaluation<'a> {
             if failures.count > 0 {
                 let level = Level::ALL[slot % 3 + 1];
                 let pairs = || format!(" level={level}");
-                let message = describe(slot, &failures.first);
+                let error = describe(slot, &failures.first);
                 if Some(slot) == most_failed {
-                    cx.error_with(failures.count, || message, pairs);
+                    cx.error_with(failures.count, error, pairs);
                 } else {
-                    cx.error_of((cx.stats, cx.name), failures.count, message, pairs);
+                    cx.error_of((cx.stats, cx.name), failures.count, error, pairs);
                 }
             }
         }
     }
 }
 
-fn describe(slot: usize, error: &str) -> String {
+fn describe(slot: usize, error: &str) -> NodeError {
     let what = if slot < 3 {
         "error evaluating expression for level"
     } else {
         "error evaluating reset expression for current level"
     };
-    format!("{what}: {error}")
+    NodeError::new(what, error)
 }
 
 impl Failures {

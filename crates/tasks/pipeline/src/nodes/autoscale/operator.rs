@@ -7,6 +7,7 @@ use crate::group::Group;
 use crate::node::{Call, Cx, Node, NodeResponse, Request};
 use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
+use crate::reasons::NodeError;
 use crate::reshard::Targets;
 use crate::state::States;
 use lambda::{Lambda, RowScope};
@@ -174,7 +175,7 @@ impl Operator {
     }
 
     fn fail(&self, cx: &mut Cx<'_>, name: &str, points: u64, why: &str) {
-        cx.error(points, || format!("failed to scale {}: {why}", self.resource(name)));
+        cx.error(points, NodeError::new(format!("failed to scale {}", self.resource(name)), why));
     }
 
     /// Takes a point, and judges it unless it has to wait.
@@ -195,8 +196,8 @@ impl Operator {
         };
 
         if name.is_empty() {
-            return cx
-                .error(1, || format!("failed to scale: the point has no tag {tag:?}, which has the name"));
+            let why = format!("the point has no tag {tag:?}, which has the name");
+            return cx.error(1, NodeError::new("failed to scale", why));
         }
 
         if !memory.resources.contains_key(name) {

@@ -3,6 +3,7 @@
 
 use super::nelder_mead::minimise;
 use super::reduction::Reduction;
+use crate::reasons::NodeError;
 use model::{Time, Value};
 
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +76,7 @@ impl HoltWinters {
     }
 
     /// The forecast from these points.
-    pub fn of(&self, times: &[Time], values: &[f64]) -> Result<Vec<Reduction>, String> {
+    pub fn of(&self, times: &[Time], values: &[f64]) -> Result<Vec<Reduction>, NodeError> {
         let season = if self.season < 2 { 0 } else { self.season as usize };
         let (Some(&first), Some(&last)) = (times.first(), times.last()) else { return Ok(Vec::new()) };
         if times.len() < 2 || times.len() < season || self.horizon <= 0 || self.interval <= 0 {
@@ -88,8 +89,9 @@ impl HoltWinters {
         let fit = Fit { values: self.spaced(times, values)?, season };
         if fit.values.len() < season.max(2) {
             let got = fit.values.len();
-            return Err(format!(
-                "failed to emit: holtWinters needs {season} intervals for a season, and got {got}"
+            return Err(NodeError::new(
+                "failed to emit",
+                format!("holtWinters needs {season} intervals for a season, and got {got}"),
             ));
         }
 
@@ -115,7 +117,7 @@ impl HoltWinters {
     }
 
     /// Returns one value for each interval. The first of several in an interval counts.
-    fn spaced(&self, times: &[Time], values: &[f64]) -> Result<Vec<f64>, String> {
+    fn spaced(&self, times: &[Time], values: &[f64]) -> Result<Vec<f64>, NodeError> {
         let mut spaced = vec![values[0]];
         let mut at = self.round(times[0]);
         for (&time, &value) in times.iter().zip(values).skip(1) {
@@ -127,8 +129,9 @@ impl HoltWinters {
             // At the ends of time two rounded times may be less than an interval apart.
             let missing = (rounded.abs_diff(at) / self.interval.unsigned_abs()).saturating_sub(1);
             if missing.saturating_add(spaced.len() as u64) >= SPAN_MAX as u64 {
-                return Err(format!(
-                    "failed to emit: holtWinters points span more than {SPAN_MAX} intervals: use a longer interval"
+                return Err(NodeError::new(
+                    "failed to emit",
+                    format!("holtWinters points span more than {SPAN_MAX} intervals: use a longer interval"),
                 ));
             }
 

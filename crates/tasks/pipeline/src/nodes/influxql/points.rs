@@ -3,6 +3,7 @@
 
 use super::function::Function;
 use crate::node::Cx;
+use crate::reasons::NodeError;
 use model::{Column, Data, Kind, Rows, Time, Value};
 use std::borrow::Cow;
 
@@ -22,7 +23,7 @@ pub enum InputKind {
 pub struct UnusablePoints {
     input_kind: InputKind,
     points: u64,
-    first: Option<String>,
+    first: Option<NodeError>,
 }
 
 impl UnusablePoints {
@@ -31,14 +32,14 @@ impl UnusablePoints {
     }
 
     /// Counts a point. Only the first reason is kept.
-    pub fn add(&mut self, why: impl FnOnce() -> String) {
+    pub fn add(&mut self, why: impl FnOnce() -> NodeError) {
         self.points += 1;
         self.first.get_or_insert_with(why);
     }
 
     pub fn report(self, cx: &mut Cx<'_>) {
         if let Some(first) = self.first {
-            cx.error(self.points, || first);
+            cx.error(self.points, first);
         }
     }
 }
@@ -70,7 +71,7 @@ pub fn why_not(
     input_kind: InputKind,
     latch: Option<Kind>,
     got: Option<Kind>,
-) -> String {
+) -> NodeError {
     let realize = "failed to realize reduce context from fields";
     let aggregate = match input_kind {
         InputKind::Stream => "failed to aggregate point",
@@ -79,18 +80,23 @@ pub fn why_not(
     };
 
     match (latch, got) {
-        (None, None) => format!("{realize}: field {field:?} missing from point"),
+        (None, None) => NodeError::new(realize, format!("field {field:?} missing from point")),
         (None, Some(kind)) => {
             let kind = go_kind(kind);
-            format!(
-                "{realize}: invalid influxql func {name} with field {field}: cannot apply {name} to {kind} field"
+            NodeError::new(
+                realize,
+                format!(
+                    "invalid influxql func {name} with field {field}: cannot apply {name} to {kind} field"
+                ),
             )
         }
-        (Some(_), None) => format!("{aggregate}: field {field} missing from point cannot aggregate"),
+        (Some(_), None) => {
+            NodeError::new(aggregate, format!("field {field} missing from point cannot aggregate"))
+        }
         (Some(latched), Some(kind)) => {
             let got = go_kind(kind);
             let expected = go_kind(latched);
-            format!("{aggregate}: field {field} has wrong type: got {got} exp {expected}")
+            NodeError::new(aggregate, format!("field {field} has wrong type: got {got} exp {expected}"))
         }
     }
 }

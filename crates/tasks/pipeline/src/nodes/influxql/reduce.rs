@@ -5,6 +5,7 @@ use super::function::{Function, Method};
 use super::points::{Points, Values};
 use super::reduction::Reduction;
 use super::{select, statistics, top};
+use crate::reasons::NodeError;
 use model::Kind;
 
 impl Acc {
@@ -32,7 +33,7 @@ impl Acc {
 
 impl Function {
     /// Returns an error if the points cannot be reduced.
-    pub fn reduce(&self, points: &Points<'_>) -> Result<Vec<Reduction>, String> {
+    pub fn reduce(&self, points: &Points<'_>) -> Result<Vec<Reduction>, NodeError> {
         let times = &points.times[..];
         let single = |result| Ok(vec![result]);
         match (self.method, &points.values) {

@@ -153,10 +153,10 @@ fn forecasts_accept_extreme_timestamps() {
 #[test]
 fn a_forecast_over_too_many_intervals_is_refused() {
     let forecast = HoltWinters { horizon: 1, season: 0, interval: 1, with_fit: false };
-    let error = forecast.of(&[0, 1_000_000_000], &[1.0, 2.0]);
+    let error = forecast.of(&[0, 1_000_000_000], &[1.0, 2.0]).map_err(|error| error.to_string());
     assert!(error.is_err_and(|why| why.contains("more than 10000 intervals")));
     let seasonal = HoltWinters { horizon: 1, season: 4, interval: 10, with_fit: false };
-    let error = seasonal.of(&[0, 1, 2, 11], &[1.0; 4]);
+    let error = seasonal.of(&[0, 1, 2, 11], &[1.0; 4]).map_err(|error| error.to_string());
     assert!(error.is_err_and(|why| why.contains("needs 4 intervals")));
 }
 

@@ -5,6 +5,7 @@ use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
 use crate::node::needs::PastRuns;
 use crate::node::{Call, Cx, Influx, Node, NodeResponse, Request};
+use crate::reasons::NodeError;
 use crate::state::States;
 use jiff::tz::TimeZone;
 use model::{Field, Origin, OriginColumn, Rows, TagColumn, Time};
@@ -168,10 +169,8 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
                 }
 
                 if due.missed > 0 {
-                    cx.error(due.missed, || {
-                        "queries were not made: the server was down, or InfluxDB takes longer than 'every'"
-                            .into()
-                    });
+                    let why = "the server was down, or InfluxDB takes longer than 'every'";
+                    cx.error(due.missed, NodeError::new("queries were not made", why));
                 }
                 due.next
             }
@@ -217,7 +216,7 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
             End::Done => runs.asked.remove(at),
             End::Failed(why) => {
                 runs.asked.remove(at);
-                cx.error(1, || format!("error executing query: {why}"));
+                cx.error(1, NodeError::new("error executing query", why));
                 None
             }
         };

@@ -4,6 +4,7 @@
 use super::content::Content;
 use super::convert::{convert, go_type};
 use crate::logfmt::pair;
+use crate::reasons::NodeError;
 use crate::tag_map::TagMap;
 use model::{Name, Rows, SeriesTable, TagColumn, TagSet, Value};
 use std::sync::Arc;
@@ -38,7 +39,7 @@ pub(super) struct Resolution {
     /// All tags of the points, including new ones.
     pub tags: TagSet,
     /// Errors, with the additional pairs for the log line.
-    pub problems: Vec<(String, String)>,
+    pub problems: Vec<(NodeError, String)>,
 }
 
 /// Cached results. They are not saved.
@@ -135,7 +136,7 @@ impl Rules {
                 pair(&mut pairs, "key", &wanted.name);
                 pair(&mut pairs, "expected", go_type(&wanted.default));
                 pair(&mut pairs, "got", datum.go_type());
-                problems.push((format!("failed to load key: {why}"), pairs));
+                problems.push((NodeError::new("failed to load key", why), pairs));
                 wanted.default.clone()
             })
         };
@@ -151,14 +152,14 @@ impl Rules {
         Resolution { fields, tags: all, problems }
     }
 
-    fn places(&self, tags: &TagSet) -> Result<Vec<String>, (String, String)> {
+    fn places(&self, tags: &TagSet) -> Result<Vec<String>, (NodeError, String)> {
         let view = TagMap(tags);
         let place = |template: &Template| {
             let mut place = String::new();
             template.render_value(TemplateValue::Map(&view), &mut place).map_err(|error| {
                 let mut pairs = String::new();
                 pair(&mut pairs, "order", template.source());
-                (format!("failed to evaluate order template: {error}"), pairs)
+                (NodeError::new("failed to evaluate order template", error), pairs)
             })?;
             Ok(place)
         };

@@ -5,6 +5,7 @@ use super::response::{End, Failure, Part};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::memory::end_task;
 use crate::node::{Call, Cx, Node, NodeResponse, Request, ToAgent};
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Time, Value};
 use serde::{Deserialize, Serialize};
@@ -76,11 +77,8 @@ impl Node for Runner {
 
         if dropped > 0 {
             let waiting = session.waiting_bytes;
-            cx.error(dropped, || {
-                format!(
-                    "points do not reach the agent: it is too slow, and {waiting} bytes wait for it already"
-                )
-            });
+            let why = format!("it is too slow, and {waiting} bytes wait for it already");
+            cx.error(dropped, NodeError::new("points do not reach the agent", why));
         }
         Message::None
     }
@@ -133,7 +131,7 @@ impl Node for Runner {
             End::Taken(count) => {
                 let output = session.complete_response(count);
                 let output = convert::decode(cx, &output).unwrap_or_else(|why| {
-                    cx.error(1, || format!("the output of the agent cannot be read: {why}"));
+                    cx.error(1, NodeError::new("the output of the agent cannot be read", why));
                     Message::None
                 });
                 vec![output.into()]
@@ -149,7 +147,7 @@ impl Node for Runner {
                 if failure == Failure::Final || failures > FAILURES_MAX {
                     end_task(format!("node {}: {why}", cx.name));
                 }
-                cx.error(1, || format!("the agent failed and is started again: {why}"));
+                cx.error(1, NodeError::new("the agent failed and is started again", why));
                 states.set_due(cx.now.saturating_add(RESTART_WAIT << failures));
                 Vec::new()
             }
@@ -163,7 +161,10 @@ impl Node for Runner {
         }
         let left: u64 = session.waiting.iter().map(|input| input.points).sum();
         if left > 0 {
-            cx.error(left, || "the task ended before the agent had answered for all points".into());
+            cx.error(
+                left,
+                NodeError::without_cause("the task ended before the agent had answered for all points"),
+            );
         }
         Vec::new()
     }

@@ -7,6 +7,7 @@
 
 use super::Window;
 use crate::nodes::log::rfc3339;
+use crate::reasons::NodeError;
 use model::Time;
 
 /// Clocks may differ by this many nanoseconds without a window being reset.
@@ -60,25 +61,26 @@ impl WindowsAhead {
     }
 
     /// The error about the windows that were reset, with their number.
-    pub fn reset_error(&self) -> Option<(u64, String)> {
+    pub fn reset_error(&self) -> Option<(u64, NodeError)> {
         let (windows, due) = self.resets?;
         let due = rfc3339(due);
         Some((
             windows,
-            format!(
-                "window reset: a point with a wrong timestamp had moved it to {due}; check the writer's clock"
+            NodeError::new(
+                "window reset",
+                format!("a point with a wrong timestamp had moved it to {due}; check the writer's clock"),
             ),
         ))
     }
 
     /// All errors, each with the number of points or windows that it concerns.
-    pub fn errors(&self) -> impl Iterator<Item = (u64, String)> + use<> {
+    pub fn errors(&self) -> impl Iterator<Item = (u64, NodeError)> + use<> {
         let stalled = self.stalled.map(|(points, due)| {
             let until = rfc3339(due);
-            let message = format!(
-                "point held up in the window: an earlier point of the group is ahead of the server's clock, the next batch is due at {until}"
+            let why = format!(
+                "an earlier point of the group is ahead of the server's clock, the next batch is due at {until}"
             );
-            (points, message)
+            (points, NodeError::new("point held up in the window", why))
         });
         self.reset_error().into_iter().chain(stalled)
     }

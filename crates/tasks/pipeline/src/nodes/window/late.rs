@@ -10,6 +10,7 @@ use crate::buffer::Projection;
 use crate::edge::{Batch, Flow, Mark, Message};
 use crate::node::{Cx, Node};
 use crate::nodes::log::rfc3339;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::Time;
 use serde::{Deserialize, Serialize};
@@ -81,15 +82,16 @@ impl Node for ByLateTime {
         }
 
         if late > 0 {
-            let message = if newest > cx.now {
+            let error = if newest > cx.now {
                 let at = rfc3339(newest);
-                format!(
-                    "late point dropped: an earlier one of its group is ahead of the server's clock, at {at}"
+                NodeError::new(
+                    "late point dropped",
+                    format!("an earlier one of its group is ahead of the server's clock, at {at}"),
                 )
             } else {
-                "late point dropped: older than the window's lateness allows".into()
+                NodeError::new("late point dropped", "older than the window's lateness allows")
             };
-            cx.error(late, || message);
+            cx.error(late, error);
         }
 
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }

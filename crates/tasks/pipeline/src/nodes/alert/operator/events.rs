@@ -4,6 +4,7 @@ use super::{Audience, EventData, FeedContext, OKS_TRIGGERED, Operator, TRIGGERED
 use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::{EventValues, Subject};
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Value};
 
@@ -45,7 +46,7 @@ impl Operator {
         let (id, message, details) = match rendered {
             Ok(rendered) => rendered,
             Err(error) => {
-                cx.error(1, || format!("failed to make an alert event: {error}"));
+                cx.error(1, NodeError::new("failed to make an alert event", error));
                 self.send_inhibitors(cx, &group, inhibits);
                 return false;
             }
@@ -58,7 +59,12 @@ impl Operator {
                 Ok(annotation) => annotate(&mut fields, annotation),
                 Err(error) => {
                     let node = (cx.stats, cx.name);
-                    cx.error_of(node, 1, format!("failed to render an annotation: {error}"), String::new);
+                    cx.error_of(
+                        node,
+                        1,
+                        NodeError::new("failed to render an annotation", error),
+                        String::new,
+                    );
                 }
             }
         }

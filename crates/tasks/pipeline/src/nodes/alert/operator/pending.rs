@@ -6,6 +6,7 @@ use crate::nodes::alert::delays::{Clocks, Delays};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::alert::timeline::Arrival;
+use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Level, Name, Row, TagSet, Time};
 
@@ -28,9 +29,11 @@ impl Operator {
     /// Counts the points or batches that were not accepted. They do not affect the node's health.
     pub(super) fn count_late(cx: &mut Cx<'_>, late: u64) {
         if late > 0 {
-            let message =
-                "late point ignored: its group has had a newer one, and the alert has a pending period";
-            cx.error_of((cx.stats, cx.name), late, message.to_owned(), String::new);
+            let error = NodeError::new(
+                "late point ignored",
+                "its group has had a newer one, and the alert has a pending period",
+            );
+            cx.error_of((cx.stats, cx.name), late, error, String::new);
         }
     }
 

@@ -86,8 +86,8 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Observatio
     for log in effects.logs {
         let node = log.node.to_string();
         match log.level {
-            LogLevel::Error => seen.errors.push((node, log.message + &log.pairs, log.points)),
-            _ => seen.lines.push((node, log.message + &log.pairs)),
+            LogLevel::Error => seen.errors.push((node, log.text(), log.points)),
+            _ => seen.lines.push((node, log.text())),
         }
     }
 
