@@ -106,7 +106,7 @@ impl Client {
             // Plain HTTP must also work on a machine that has no certificates.
             builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([])
         } else {
-            builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?)
+            builder.tls_backend_preconfigured(tls.config().map_err(|error| ClientError::Tls(error.into()))?)
         };
         let http = builder.build().map_err(|error| ClientError::Tls(root_cause(&error)))?;
         Ok(Self { http, candidates, base: OnceLock::new(), limit })

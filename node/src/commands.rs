@@ -2,6 +2,7 @@
 
 use crate::{eprintln, println, run};
 use config::{Config, Environment, Error, Flags, LoadedConfig, Origin, Problem, Search, to_toml};
+use files::SettingError;
 use gofmt::flags::{self, Flag, Kind, ParsedFlags, Refusal};
 use std::path::{Path, PathBuf};
 
@@ -206,18 +207,12 @@ fn config(flags: &ParsedFlags) -> Result<(), String> {
 
     println(&to_toml(&loaded.config));
     let Err(error) = run::check(&loaded.config) else { return Ok(()) };
-    if flags.on("strict") || !is_about_unavailable_file(&error) {
+    if flags.on("strict") || matches!(error, SettingError::Invalid(_)) {
         return Err(format!("config: the server would not start: {error}"));
     }
 
     eprintln(&format!("warning: the server would not start: {error}"));
     Ok(())
-}
-
-/// Such a file may be mounted later, as after an image build, or be readable only by the server's user.
-fn is_about_unavailable_file(error: &str) -> bool {
-    let error = error.to_lowercase();
-    ["no such file or directory", "permission denied"].iter().any(|cause| error.contains(cause))
 }
 
 fn restore(flags: &ParsedFlags) -> Result<(), String> {

@@ -4,6 +4,7 @@ use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
 use engine::{ClusterOptions, ConfiguredServices, IsolationOptions, Scalers, ServiceFactory};
+use files::SettingError;
 use handler::{Endpoint, Services};
 use influx::{Credentials, MetaNode};
 use limits::{Failure, MemoryBudget, MemoryPlan, Share};
@@ -68,7 +69,7 @@ pub fn engine(
 
     let own_paths = [data_dir.own_paths(), vec![options.recordings_dir.clone()]].concat();
     options.configure = ServiceFactory::new(move |config, server| {
-        configured(config, server, &disabled, &own_paths).map_err(Failure::Permanent)
+        configured(config, server, &disabled, &own_paths).map_err(Failure::permanent)
     });
     options.set(options.configure.call(config, &server)?);
     Ok(options)
@@ -76,12 +77,15 @@ pub fn engine(
 
 /// Returns the first error that [`engine`], [`tls`] or [`auth`] would return, or the cluster for its certificates. Creates
 /// no file and makes no connection.
-pub fn check(config: &Config) -> Result<(), String> {
+pub fn check(config: &Config) -> Result<(), SettingError> {
     tls(config)?;
     auth(config)?;
     shards(config)?;
     if let Some(cluster) = cluster(config)? {
-        Security::new(Some(&cluster.secret), cluster.tls).map_err(|error| error.to_string())?;
+        Security::new(Some(&cluster.secret), cluster.tls).map_err(|error| match &error {
+            cluster::rpc::Error::File { why, .. } => why.clone().map_message(|_| error.to_string()),
+            _ => SettingError::Invalid(error.to_string()),
+        })?;
     }
     configured(config, &pipeline::Server::default(), &BTreeSet::new(), &[]).map(drop)
 }
@@ -97,7 +101,7 @@ fn configured(
     server: &pipeline::Server,
     disabled: &BTreeSet<String>,
     own_paths: &[PathBuf],
-) -> Result<ConfiguredServices, String> {
+) -> Result<ConfiguredServices, SettingError> {
     scraper::check(config)?;
     let services = Services {
         disabled: disabled.clone(),
@@ -186,7 +190,7 @@ fn exposed_handlers(bind: &str, disabled: &BTreeSet<String>) -> Vec<String> {
 }
 
 /// The certificate of the API; `None` to speak HTTP.
-pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
+pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, SettingError> {
     let http = &config.http;
     let tls = &config.tls;
     let settings = api::TlsSettings {
@@ -201,7 +205,7 @@ pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
     http.https_enabled.then(|| settings.load().map(Arc::new)).transpose()
 }
 
-pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
+pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, SettingError> {
     let section = &config.opentsdb;
     let tls = &config.tls;
     let settings = api::TlsSettings {
@@ -216,7 +220,7 @@ pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
     section.tls_enabled.then(|| settings.load().map(Arc::new)).transpose()
 }
 
-pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
+pub fn auth(config: &Config) -> Result<auth::AuthSettings, SettingError> {
     let http = &config.http;
     let auth = &config.auth;
     let oidc = auth::OidcSettings {
@@ -251,28 +255,27 @@ pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
     };
 
     if auth.session_idle_timeout.is_zero() || auth.session_lifetime.is_zero() {
-        return Err("[auth] session-idle-timeout and session-lifetime must be above zero".to_owned());
+        return Err("[auth] session-idle-timeout and session-lifetime must be above zero".into());
     }
     if auth.session_lifetime > auth::SessionLimits::LIFETIME_MAX {
-        return Err("[auth] session-lifetime must be at most 720h (30 days)".to_owned());
+        return Err("[auth] session-lifetime must be at most 720h (30 days)".into());
     }
 
     if settings.proxy.is_some() || settings.oidc.is_some() {
         if !http.auth_enabled {
-            return Err("single sign-on needs [http] auth-enabled = true; without it, nobody has to log in"
-                .to_owned());
+            return Err(
+                "single sign-on needs [http] auth-enabled = true; without it, nobody has to log in".into()
+            );
         }
         if auth.groups.is_empty() {
-            return Err(
-                "single sign-on needs [auth.groups], which gives its users their permissions".to_owned()
-            );
+            return Err("single sign-on needs [auth.groups], which gives its users their permissions".into());
         }
     }
     Ok(settings)
 }
 
 /// The meta node that knows the users, if there is one.
-fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
+fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, SettingError> {
     if !auth.enabled || auth.meta_addr.is_empty() {
         return Ok(None);
     }
@@ -294,7 +297,7 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
         ..influx::Tls::default()
     };
     let node = MetaNode::new(auth.meta_addr.trim(), auth.meta_use_tls, &tls, credentials);
-    let node = node.map_err(|why| format!("cannot use the meta node of [auth]: {why}"))?;
+    let node = node.map_err(|why| why.context("cannot use the meta node of [auth]"))?;
     Ok(Some(Arc::new(auth::Enterprise::new(node, auth.cache_expiration))))
 }
 
@@ -367,7 +370,7 @@ fn advertise(given: &str, bind: &str, hostname: &str) -> String {
 }
 
 /// The InfluxDBs that are enabled.
-fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
+fn influx(config: &Config) -> Result<engine::InfluxClusters, SettingError> {
     let enabled = || config.influxdb.iter().filter(|section| section.enabled);
     let default = enabled().find(|section| section.default).or(enabled().next());
     let mut clusters =
@@ -401,7 +404,11 @@ fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
         };
 
         let cluster = influx::Cluster::new(settings).map_err(|error| {
-            format!("cannot use the InfluxDB {:?} of the configuration: {error}", section.name)
+            let error = match error {
+                influx::Error::Settings(error) => error,
+                other => SettingError::Invalid(other.to_string()),
+            };
+            error.context(format!("cannot use the InfluxDB {:?} of the configuration", section.name))
         })?;
         clusters.add(section.name.clone(), cluster, subscriptions(config, section));
     }
@@ -438,7 +445,7 @@ fn subscriptions(config: &Config, section: &Influxdb) -> Option<engine::Subscrip
 }
 
 /// For the alert handler `post`.
-fn endpoints(config: &Config) -> Result<BTreeMap<String, Endpoint>, String> {
+fn endpoints(config: &Config) -> Result<BTreeMap<String, Endpoint>, SettingError> {
     let mut endpoints = BTreeMap::new();
     for section in &config.httppost {
         let endpoint = Endpoint {
@@ -454,7 +461,7 @@ fn endpoints(config: &Config) -> Result<BTreeMap<String, Endpoint>, String> {
 }
 
 /// For the node `httpPost`.
-fn node_endpoints(config: &Config) -> Result<BTreeMap<String, NodeEndpoint>, String> {
+fn node_endpoints(config: &Config) -> Result<BTreeMap<String, NodeEndpoint>, SettingError> {
     let mut endpoints = BTreeMap::new();
     for section in &config.httppost {
         let endpoint = NodeEndpoint {
@@ -469,12 +476,12 @@ fn node_endpoints(config: &Config) -> Result<BTreeMap<String, NodeEndpoint>, Str
     Ok(endpoints)
 }
 
-fn template(what: &str, text: &str, file: &str) -> Result<Option<String>, String> {
+fn template(what: &str, text: &str, file: &str) -> Result<Option<String>, SettingError> {
     match (text, file) {
         ("", "") => Ok(None),
-        ("", file) => files::read_text(file, files::BYTES_MAX)
-            .map(Some)
-            .map_err(|error| format!("cannot read the {what} template {file}: {error}")),
+        ("", file) => files::read_text(file, files::BYTES_MAX).map(Some).map_err(|error| {
+            SettingError::from(error).context(format!("cannot read the {what} template {file}"))
+        }),
         (text, _) => Ok(Some(text.to_owned())),
     }
 }

@@ -6,6 +6,7 @@ mod opentsdb;
 mod udp;
 
 use config::Config;
+use files::SettingError;
 use inputs::{Error, Lines};
 use limits::Failure;
 use listeners::{HttpConnection, Listeners};
@@ -28,7 +29,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<mpsc::Receiver<Htt
 }
 
 /// Returns the errors of [`open`] that do not depend on a port being free.
-pub fn check(config: &Config) -> Result<(), String> {
+pub fn check(config: &Config) -> Result<(), SettingError> {
     for (index, section) in config.graphite.iter().enumerate().filter(|(_, section)| section.enabled) {
         graphite::templates(index, section)?;
     }

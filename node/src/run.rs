@@ -7,6 +7,7 @@ use crate::{logging, options, ports, predecessor};
 use api::load_dir::LoadDir;
 use config::{Config, LoadedConfig};
 use engine::Engine;
+use files::SettingError;
 use jobs::Jobs;
 use limits::Share;
 use std::fmt::Display;
@@ -79,12 +80,12 @@ pub fn run(
 
 /// Returns the error with which the server would not start, as far as it shows without a change to this machine. Whether
 /// ports are free and directories writable depends on who starts the server, and when.
-pub fn check(config: &Config) -> Result<(), String> {
+pub fn check(config: &Config) -> Result<(), SettingError> {
     let log_dir = Path::new(&config.logging.file).parent();
     for (key, dir) in [("data_dir", Some(Path::new(&config.data_dir))), ("logging.file", log_dir)] {
         let existing = dir.and_then(|dir| dir.ancestors().find(|path| path.exists()));
         if let Some(path) = existing.filter(|path| !path.is_dir()) {
-            return Err(format!("{key}: {} is not a directory", path.display()));
+            return Err(format!("{key}: {} is not a directory", path.display()).into());
         }
     }
     options::check(config)?;

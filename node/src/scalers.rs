@@ -2,6 +2,7 @@
 
 use config::Config;
 use engine::Scalers;
+use files::SettingError;
 use pipeline::nodes::autoscale::Platform;
 use scaler::kubernetes::SERVICE_ACCOUNT;
 use scaler::{Ec2, Kubernetes, Scaler, Swarm, Tls};
@@ -13,7 +14,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// The scalers of all enabled sections.
-pub fn all(config: &Config) -> Result<Scalers, String> {
+pub fn all(config: &Config) -> Result<Scalers, SettingError> {
     let mut scalers = Scalers::default();
     for section in config.kubernetes.iter().filter(|section| section.enabled) {
         let kubernetes = if section.in_cluster {
@@ -34,7 +35,7 @@ pub fn all(config: &Config) -> Result<Scalers, String> {
         };
 
         let swarm = Swarm::new(&section.servers, &tls)
-            .map_err(|why| format!("cannot use the [[swarm]] section {:?}: {why}", section.id))?;
+            .map_err(|why| why.context(format!("cannot use the [[swarm]] section {:?}", section.id)))?;
         scalers.add(Platform::Swarm, section.id.clone(), Scaler::Swarm(swarm));
     }
 

@@ -75,6 +75,94 @@ fn the_config_command_reports_a_file_that_would_not_start() {
     }
 }
 
+const SSL: &str = "ssl-ca ssl-cert ssl-key";
+
+/// Sections with the keys whose files are read at startup. `SCRAPER` begins a scraper that uses the section.
+const READ_AT_STARTUP: [(&str, &str); 14] = [
+    ("https-enabled = true", "https-certificate https-private-key"),
+    ("[auth]\nenabled = true\nmeta-addr = '127.0.0.1:1'", "meta-ca meta-cert meta-key"),
+    ("[auth]\noidc-issuer = 'https://127.0.0.1:1'\noidc-client-id = 'c'", "oidc-ca"),
+    (
+        "[cluster]\nenabled = true\nshared-secret = '1f6a0c4e9b7d23581f6a0c4e9b7d2358'\n[rpc]\ntls-enabled = true",
+        SSL,
+    ),
+    ("[[influxdb]]\nenabled = true\nurls = ['https://127.0.0.1:1']", SSL),
+    ("[[httppost]]", "alert-template-file row-template-file"),
+    ("[[swarm]]\nenabled = true\nid = 'd'\nservers = ['https://127.0.0.1:1']", SSL),
+    ("[opentsdb]\nenabled = true\ntls-enabled = true", "certificate"),
+    ("[collectd]\nenabled = true\nsecurity-level = 'sign'", "typesdb auth-file"),
+    ("[[dns]]\nid = 'd'\nSCRAPER'dns'", SSL),
+    ("SCRAPER'consul'\n[[consul]]\nenabled = true\nid = 'd'", SSL),
+    ("SCRAPER'marathon'\n[[marathon]]\nenabled = true\nid = 'd'\nservers = ['https://127.0.0.1:1']", SSL),
+    ("SCRAPER'triton'\n[[triton]]\nenabled = true\nid = 'd'\nendpoint = 'e'\ndns-suffix = 's'", SSL),
+    (
+        "SCRAPER'kubernetes'\n[[kubernetes]]\nenabled = true\nid = 'd'\napi-servers = ['https://127.0.0.1:1']",
+        "ca-path",
+    ),
+];
+
+/// Sections with the keys whose files are not read until they are needed.
+const READ_LATER: [(&str, &str); 8] = [
+    ("[[dns]]\nid = 'd'\nSCRAPER'dns'", "bearer-token-file"),
+    ("[[kubernetes]]\nenabled = true\nid = 'd'\napi-servers = ['https://127.0.0.1:1']", "ca-path"),
+    ("[collectd]\nenabled = true\ntypesdb = 'valid.pem'", "auth-file"),
+    ("[[kafka]]\nenabled = true\nid = 'd'\nbrokers = ['127.0.0.1:1']\nuse-ssl = true", SSL),
+    ("[[mqtt]]\nenabled = true\nname = 'd'\nurl = 'ssl://127.0.0.1:1'", SSL),
+    ("[[slack]]\nenabled = true\nurl = 'https://127.0.0.1:1'", SSL),
+    ("[[discord]]\nenabled = true\nurl = 'https://127.0.0.1:1'", SSL),
+    ("[alertmanager]\nenabled = true\nurl = 'https://127.0.0.1:1'", "ssl-ca"),
+];
+
+/// Returns a configuration for each key. That key names `path`, and the other keys of its section name `valid.pem`.
+fn configurations_naming(site: &Site, path: &str, sections: &[(&str, &str)]) -> Vec<String> {
+    let scraper = "[[scraper]]\nenabled = true\nname = 's'\ndb = 'd'\nrp = 'r'\ndiscoverer-id = 'd'\ndiscoverer-service = ";
+
+    let mut configurations = Vec::new();
+    for (section, keys) in sections {
+        for tested in keys.split(' ') {
+            let mut lines = vec![section.replace("SCRAPER", scraper)];
+            for key in keys.split(' ') {
+                let file = site.path(if key == tested { path } else { "valid.pem" });
+                lines.push(format!("{key} = {file:?}"));
+            }
+            configurations.push(lines.join("\n"));
+        }
+    }
+    configurations
+}
+
+#[test]
+fn the_config_command_tolerates_only_unavailable_files() {
+    let site = Site::new();
+    let issued = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let pem = [issued.cert.pem(), issued.signing_key.serialize_pem()].concat();
+    fs::write(site.path("valid.pem"), pem).unwrap();
+
+    for (path, cause, is_tolerated) in
+        [("missing.pem", "No such file or directory", true), ("valid.pem/below", "Not a directory", false)]
+    {
+        for more in configurations_naming(&site, path, &READ_AT_STARTUP) {
+            site.configure(&more);
+            for (arguments, succeeds) in [(&["config"][..], is_tolerated), (&["config", "-strict"], false)] {
+                let ran = site.fails(arguments, &[]);
+                assert_eq!(ran.success, succeeds, "{arguments:?} {more}: {}", ran.stderr);
+                assert!(ran.stderr.contains(path) && ran.stderr.contains(cause), "{more}: {}", ran.stderr);
+            }
+        }
+    }
+
+    for more in configurations_naming(&site, "missing.pem", &READ_LATER) {
+        site.configure(&more);
+        let ran = site.fails(&["config", "-strict"], &[]);
+        assert!(ran.success, "{more}: {}", ran.stderr);
+    }
+
+    // The words of an error do not decide its kind.
+    site.configure("[[httppost]]\nalert-template-file = '/dev/null/permission denied'");
+    let ran = site.fails(&["config"], &[]);
+    assert!(!ran.success && ran.stderr.contains("Not a directory"), "{}", ran.stderr);
+}
+
 #[test]
 fn a_template_leaves_the_checks_of_its_variables_to_its_tasks() {
     let site = Site::new();

@@ -4,6 +4,7 @@ use super::{append, size};
 use config::Config;
 use config::tables::Collectd;
 use engine::UdpSettings;
+use files::SettingError;
 use inputs::collectd::{Reader, Security, Types, Users};
 use limits::Failure;
 use listeners::{Listeners, Source};
@@ -47,9 +48,11 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
     Ok(listeners.listen_udp(&source, &settings)?)
 }
 
-pub fn reader(section: &Collectd) -> Result<Reader, String> {
+pub fn reader(section: &Collectd) -> Result<Reader, SettingError> {
     let types = types(Path::new(&section.typesdb)).map_err(|error| {
-        format!("collectd.typesdb: cannot read {}: {error}; it comes with collectd", section.typesdb)
+        SettingError::from(error).map_message(|why| {
+            format!("collectd.typesdb: cannot read {}: {why}; it comes with collectd", section.typesdb)
+        })
     })?;
     if types.is_empty() {
         let path = &section.typesdb;
@@ -60,7 +63,10 @@ pub fn reader(section: &Collectd) -> Result<Reader, String> {
     let users = match files::read_text(&section.auth_file, files::BYTES_MAX) {
         Ok(text) => Users::parse(&text),
         Err(_) if security == Security::None => Users::default(),
-        Err(error) => return Err(format!("collectd.auth-file: cannot read {}: {error}", section.auth_file)),
+        Err(error) => {
+            let context = format!("collectd.auth-file: cannot read {}", section.auth_file);
+            return Err(SettingError::from(error).context(context));
+        }
     };
 
     let join = section.parse_multivalue_plugin.eq_ignore_ascii_case("join");

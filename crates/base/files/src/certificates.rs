@@ -1,5 +1,6 @@
 //! Certificates of servers: read from PEM files, and again when the files change.
 
+use crate::{SettingError, read_pem};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use rustls_pki_types::pem::PemObject;
@@ -89,19 +90,15 @@ fn stamps(files: &[PathBuf]) -> Vec<Option<Stamp>> {
 }
 
 /// The certificates in a PEM file, at least one. Other content, such as a key, is skipped.
-pub fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(path)?).collect();
+pub fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, SettingError> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read_pem(path)?).collect();
     let all = all.map_err(|error| error.to_string())?;
-    if all.is_empty() { Err("it holds no certificate".to_owned()) } else { Ok(all) }
+    if all.is_empty() { Err("it holds no certificate".into()) } else { Ok(all) }
 }
 
 /// The private key in a PEM file, which may have certificates as well.
-pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
-    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|error| error.to_string())
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    crate::read_pem(path).map_err(|error| error.to_string())
+pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, SettingError> {
+    PrivateKeyDer::from_pem_slice(&read_pem(path)?).map_err(|error| error.to_string().into())
 }
 
 #[cfg(test)]

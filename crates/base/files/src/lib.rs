@@ -6,6 +6,7 @@ mod directory;
 mod document;
 pub mod json;
 mod lines;
+mod setting_error;
 mod syntax;
 mod text;
 pub mod yaml;
@@ -13,6 +14,7 @@ pub mod yaml;
 pub use directory::{extension, find};
 pub use document::{Document, bare_duration_warning, respell};
 pub use lines::Lines;
+pub use setting_error::SettingError;
 pub use syntax::SyntaxError;
 pub use text::{Decoder, EncodingError, Utf8Reader, decode, encode_like, to_utf8};
 

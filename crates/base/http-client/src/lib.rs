@@ -10,6 +10,7 @@ mod tls;
 pub use blocked::{block, send};
 pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
+pub use files::SettingError;
 pub use tls::{Tls, Versions, read as read_pem};
 
 use blocked::{Resolver, names_blocked};
@@ -28,12 +29,12 @@ const REDIRECTS_MAX: usize = 10;
 
 /// Makes a client whose requests fail when the server is silent for `silence_max`. The error names the file that
 /// cannot be used.
-pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, String> {
+pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, SettingError> {
     let mut builder = builder(tls.config()?, Policy::custom(follow));
     if let Some(silence_max) = silence_max {
         builder = builder.read_timeout(silence_max);
     }
-    finish(builder)
+    Ok(finish(builder)?)
 }
 
 /// Makes a client that notices early when a server becomes [unreachable](reachability), even on an open connection.
@@ -48,18 +49,18 @@ pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
 
 /// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty to use the
 /// environment (`HTTPS_PROXY`).
-pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, String> {
+pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, SettingError> {
     let mut builder = builder(tls.config()?, Policy::custom(follow_all));
     if !proxy.is_empty() {
         let wrong = |error| format!("the proxy's URL {proxy:?}: {}", root_cause(&error));
         builder = builder.proxy(reqwest::Proxy::all(proxy).map_err(wrong)?);
     }
-    finish(builder)
+    Ok(finish(builder)?)
 }
 
 /// Makes a client that returns redirects as they are.
-pub fn client_without_redirects(tls: &Tls) -> Result<Client, String> {
-    finish(builder(tls.config()?, Policy::none()))
+pub fn client_without_redirects(tls: &Tls) -> Result<Client, SettingError> {
+    Ok(finish(builder(tls.config()?, Policy::none()))?)
 }
 
 fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder {
@@ -197,7 +198,7 @@ mod tests {
         ] {
             let tls = Tls { ca: ca.into(), cert: cert.into(), key: key.into(), ..Tls::default() };
             let error = client(&tls, None).expect_err("a bad file");
-            assert!(error.contains(expected), "{error}");
+            assert!(error.to_string().contains(expected), "{error}");
         }
     }
 

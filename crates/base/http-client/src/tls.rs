@@ -1,6 +1,7 @@
 //! Converts the `ssl-*` settings to a rustls configuration.
 
 use crate::listed;
+use files::SettingError;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
@@ -35,11 +36,11 @@ pub enum Versions {
 
 impl Tls {
     /// The error names the file that cannot be used.
-    pub fn config(&self) -> Result<ClientConfig, String> {
+    pub fn config(&self) -> Result<ClientConfig, SettingError> {
         self.config_for(Versions::All)
     }
 
-    pub(crate) fn config_for(&self, versions: Versions) -> Result<ClientConfig, String> {
+    pub(crate) fn config_for(&self, versions: Versions) -> Result<ClientConfig, SettingError> {
         let provider = Arc::new(ring::default_provider());
         let versions = match versions {
             Versions::All => rustls::DEFAULT_VERSIONS,
@@ -59,7 +60,7 @@ impl Tls {
         match (self.cert.is_empty(), self.key.is_empty()) {
             (true, true) => return Ok(builder.with_no_client_auth()),
             (false, false) => {}
-            _ => return Err("a client certificate and its key must be given together".to_owned()),
+            _ => return Err("a client certificate and its key must be given together".into()),
         }
 
         let unusable = |error: String| {
@@ -73,11 +74,14 @@ impl Tls {
         let cert = certificates(&self.cert)?;
         let key = read(&self.key)?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
-        builder.with_client_auth_cert(cert, key).map_err(|error| unusable(error.to_string()))
+        builder.with_client_auth_cert(cert, key).map_err(|error| unusable(error.to_string()).into())
     }
 
     /// `None` if the system has no certificate authorities, and no others are given.
-    fn certificate_check(&self, provider: Arc<CryptoProvider>) -> Result<Option<CertificateCheck>, String> {
+    fn certificate_check(
+        &self,
+        provider: Arc<CryptoProvider>,
+    ) -> Result<Option<CertificateCheck>, SettingError> {
         let mut check = CertificateCheck {
             authorities: None,
             listed: Vec::new(),
@@ -115,10 +119,10 @@ impl Tls {
     }
 }
 
-fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, SettingError> {
     let pem = read(path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    all.map_err(|error| format!("{} is not a PEM file: {error}", label(path)))
+    all.map_err(|error| format!("{} is not a PEM file: {error}", label(path)).into())
 }
 
 fn is_inline(source: &str) -> bool {
@@ -131,11 +135,11 @@ fn label(source: &str) -> &str {
 }
 
 /// Reads a PEM setting of [`Tls`], which is a path or inline PEM.
-pub fn read(path: &str) -> Result<Vec<u8>, String> {
+pub fn read(path: &str) -> Result<Vec<u8>, SettingError> {
     if is_inline(path) {
         return Ok(path.into());
     }
-    files::read_pem(path).map_err(|error| format!("cannot read {path}: {error}"))
+    files::read_pem(path).map_err(|error| SettingError::from(error).context(format!("cannot read {path}")))
 }
 
 /// Checks the certificate of a server, and that the server has its key.

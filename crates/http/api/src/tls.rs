@@ -1,10 +1,11 @@
 //! TLS for the API.
 
+use files::SettingError;
 use files::certificates::{Reloader, chain};
 use listeners::Stream;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 use std::path::PathBuf;
@@ -44,11 +45,11 @@ pub struct TlsSettings {
 }
 
 /// The certificate of a port, and how it is used.
-pub type Tls = Reloader<ServerConfig, String>;
+pub type Tls = Reloader<ServerConfig, SettingError>;
 
 impl TlsSettings {
     /// Reads the files. The error names the setting that cannot be used.
-    pub fn load(mut self) -> Result<Tls, String> {
+    pub fn load(mut self) -> Result<Tls, SettingError> {
         if self.key.as_os_str().is_empty() {
             self.key.clone_from(&self.certificate);
         }
@@ -56,17 +57,21 @@ impl TlsSettings {
         Reloader::new(self.port, files, move || self.config())
     }
 
-    fn config(&self) -> Result<ServerConfig, String> {
+    fn config(&self) -> Result<ServerConfig, SettingError> {
         let certificate = self.certificate.display();
         let [name, key_name] = self.names;
         let unusable = |why: String| format!("cannot use {certificate}: {why}; check {name}");
-        let certificates = chain(&self.certificate).map_err(unusable)?;
+        let certificates = chain(&self.certificate).map_err(|error| error.map_message(unusable))?;
 
         let key = PrivateKeyDer::from_pem_file(&self.key).map_err(|error| {
-            format!(
+            let message = format!(
                 "cannot load the key in {}: {error}; check {key_name}: if it is not set, the key must be in the certificate file",
                 self.key.display()
-            )
+            );
+            match error {
+                pem::Error::Io(cause) => SettingError::from(cause).map_message(|_| message),
+                _ => SettingError::Invalid(message),
+            }
         })?;
 
         let mut config = ServerConfig::builder_with_provider(Arc::new(self.provider()?))

@@ -46,7 +46,7 @@ fn load(directory: &Path, certificate: &str, key: &str) -> Result<Arc<Tls>, Stri
     let certificate = path(certificate);
     let key = path(key);
     let settings = TlsSettings { names, certificate, key, ..TlsSettings::default() };
-    settings.load().map(Arc::new)
+    Ok(Arc::new(settings.load()?))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,7 +64,7 @@ async fn certificates_are_replaced_while_the_server_runs() {
         assert_eq!(ping(&server, &second).await.expect("a response").status, 204);
 
         std::fs::write(directory.path().join("cert.pem"), "half a certif").expect("written");
-        assert!(tls.reload().is_err_and(|error| error.contains("https-certificate")));
+        assert!(tls.reload().is_err_and(|error| error.to_string().contains("https-certificate")));
         assert_eq!(ping(&server, &second).await.expect("a response").status, 204, "the last good one stays");
     }
 }

@@ -7,6 +7,7 @@ mod transport;
 use super::groups::is_valid_name;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use http_client::SettingError;
 use oauth2::basic::{
     BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
 };
@@ -143,15 +144,15 @@ impl Identity {
 
 impl Oidc {
     /// `None` if nothing is configured. Makes no connection: the server must start while the provider is down.
-    pub fn new(settings: OidcSettings) -> Result<Option<Oidc>, String> {
+    pub fn new(settings: OidcSettings) -> Result<Option<Oidc>, SettingError> {
         if settings.issuer.is_empty() && settings.client_id.is_empty() {
             return Ok(None);
         }
         if settings.issuer.is_empty() || settings.client_id.is_empty() {
-            return Err("auth.oidc-issuer and auth.oidc-client-id must be set together".to_owned());
+            return Err("auth.oidc-issuer and auth.oidc-client-id must be set together".into());
         }
         if !Url::parse(&settings.issuer).is_ok_and(|url| is_protected(&url)) {
-            return Err("auth.oidc-issuer: must be an https URL, or an http URL on loopback".to_owned());
+            return Err("auth.oidc-issuer: must be an https URL, or an http URL on loopback".into());
         }
 
         let is_callback =
@@ -159,10 +160,11 @@ impl Oidc {
         if !settings.redirect_url.is_empty() && !Url::parse(&settings.redirect_url).is_ok_and(is_callback) {
             return Err(format!(
                 "auth.oidc-redirect-url: must be a URL such as https://farad.example{CALLBACK}"
-            ));
+            )
+            .into());
         }
 
-        let transport = Transport::new(&settings.ca).map_err(|error| format!("auth.oidc-ca: {error}"))?;
+        let transport = Transport::new(&settings.ca).map_err(|error| error.context("auth.oidc-ca"))?;
         Ok(Some(Oidc { settings, transport, metadata: Mutex::default() }))
     }
 
@@ -349,7 +351,7 @@ mod tests {
             let client_id = client_id.into();
             let redirect_url = redirect_url.into();
             let settings = OidcSettings { issuer, client_id, redirect_url, ..OidcSettings::default() };
-            let error = Oidc::new(settings).expect_err(expected);
+            let error = Oidc::new(settings).expect_err(expected).to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -20,7 +20,7 @@ mod zookeeper;
 
 use config::Config;
 use futures::future::BoxFuture;
-use http_client::Tls;
+use http_client::{SettingError, Tls};
 use list::List;
 use reqwest::{Client, RequestBuilder};
 use serde::de::DeserializeOwned;
@@ -110,12 +110,12 @@ impl Discoverer {
 pub enum DiscovererError {
     /// The section exists, but is disabled.
     Disabled,
-    Invalid(String),
+    Invalid(SettingError),
 }
 
-impl From<String> for DiscovererError {
-    fn from(error: String) -> DiscovererError {
-        DiscovererError::Invalid(error)
+impl<E: Into<SettingError>> From<E> for DiscovererError {
+    fn from(error: E) -> DiscovererError {
+        DiscovererError::Invalid(error.into())
     }
 }
 
@@ -157,7 +157,7 @@ fn enabled_section<'a, T>(
 ) -> Result<&'a T, DiscovererError> {
     let mut same = sections.iter().filter(|section| id_and_enabled(section).0 == id).peekable();
     if same.peek().is_none() {
-        return Err(DiscovererError::Invalid(format!("there is no [[{service}]] with id = {id:?}")));
+        return Err(DiscovererError::Invalid(format!("there is no [[{service}]] with id = {id:?}").into()));
     }
     same.find(|section| id_and_enabled(section).1).ok_or(DiscovererError::Disabled)
 }
@@ -190,7 +190,7 @@ fn client(
     [ca, cert, key]: [&String; 3],
     insecure_skip_verify: bool,
     server_name: &String,
-) -> Result<Client, String> {
+) -> Result<Client, SettingError> {
     let [ca, cert, key, server_name] = [ca, cert, key, server_name].map(String::clone);
     http_client::client(&Tls { ca, cert, key, insecure_skip_verify, server_name }, None)
 }
@@ -350,7 +350,7 @@ mod tests {
         ] {
             let refused = find(&config, service, id, Detail::Addresses).err();
             assert!(
-                matches!(refused, Some(DiscovererError::Invalid(error)) if error.contains(message)),
+                matches!(refused, Some(DiscovererError::Invalid(error)) if error.to_string().contains(message)),
                 "{service}"
             );
         }

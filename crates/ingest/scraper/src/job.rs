@@ -7,6 +7,7 @@ use crate::relabel::{Labels, Rules};
 use config::tables::Scraper;
 use engine::Engine;
 use engine::targets::Scrape;
+use files::SettingError;
 use http_client::Tls;
 use inputs::prometheus::{Format, Relabel, scrape};
 use inputs::{Lines, Series, Value};
@@ -43,7 +44,7 @@ pub struct Job {
 }
 
 /// The client for the targets of a scraper.
-pub fn client(section: &Scraper) -> Result<Client, String> {
+pub fn client(section: &Scraper) -> Result<Client, SettingError> {
     let tls = Tls {
         ca: section.ssl_ca.clone(),
         cert: section.ssl_cert.clone(),

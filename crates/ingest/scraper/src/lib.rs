@@ -12,6 +12,7 @@ use config::Config;
 use config::tables::Scraper;
 use discovery::{Detail, Discoverer, DiscovererError};
 use engine::Engine;
+use files::SettingError;
 use job::Job;
 use limits::process;
 use memory::Memory;
@@ -33,7 +34,7 @@ struct PreparedScraper {
 }
 
 /// Fails if an enabled scraper cannot start.
-pub fn check(config: &Config) -> Result<(), String> {
+pub fn check(config: &Config) -> Result<(), SettingError> {
     for section in enabled(config) {
         prepare(config, section)?;
     }
@@ -44,11 +45,13 @@ fn enabled(config: &Config) -> impl Iterator<Item = &Scraper> {
     config.scraper.iter().filter(|section| section.enabled)
 }
 
-fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, String> {
-    let wrong = |error| format!("scraper {:?}: {error}", section.name);
-    let rules = Rules::parse("relabel-configs", &section.relabel_configs).map_err(wrong)?;
-    let metric_rules =
-        Rules::parse("metric-relabel-configs", &section.metric_relabel_configs).map_err(wrong)?;
+fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, SettingError> {
+    prepare_parts(config, section).map_err(|error| error.context(format!("scraper {:?}", section.name)))
+}
+
+fn prepare_parts(config: &Config, section: &Scraper) -> Result<PreparedScraper, SettingError> {
+    let rules = Rules::parse("relabel-configs", &section.relabel_configs)?;
+    let metric_rules = Rules::parse("metric-relabel-configs", &section.metric_relabel_configs)?;
 
     let detail = if rules.mention("__meta_kubernetes_service_annotation") {
         Detail::ServiceAnnotations
@@ -64,12 +67,12 @@ fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, String
         match discovery::find(config, &section.discoverer_service, &section.discoverer_id, detail) {
             Ok(discoverer) => Some(discoverer),
             Err(DiscovererError::Disabled) => None,
-            Err(DiscovererError::Invalid(error)) => return Err(wrong(error)),
+            Err(DiscovererError::Invalid(error)) => return Err(error),
         };
 
     Ok(PreparedScraper {
         section: section.clone(),
-        client: job::client(section).map_err(wrong)?,
+        client: job::client(section)?,
         rules,
         metric_rules,
         discoverer,
@@ -120,7 +123,7 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
                     running.insert(settings, tasks.spawn(job::run(Arc::new(job), discoverer)));
                 }
                 Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is disabled"),
-                Err(error) => tracing::error!(error, "cannot start a scraper"),
+                Err(error) => tracing::error!(%error, "cannot start a scraper"),
             }
         }
 

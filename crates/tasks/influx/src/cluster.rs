@@ -197,9 +197,9 @@ impl Server {
         let wrong = |why: &str| {
             // A password may precede the host.
             let shown = text.rsplit('@').next().unwrap_or_default();
-            Error::Settings(format!(
-                "cannot use {shown:?} as a URL of InfluxDB: {why}; write http://HOST:8086"
-            ))
+            Error::Settings(
+                format!("cannot use {shown:?} as a URL of InfluxDB: {why}; write http://HOST:8086").into(),
+            )
         };
         let url = Url::parse(text).map_err(|error| wrong(&error.to_string()))?;
 

@@ -1,5 +1,6 @@
 //! Errors of InfluxDB, and whether another attempt can help.
 
+use http_client::SettingError;
 use reqwest::{Response, StatusCode};
 use serde_json::Value;
 use std::time::Duration;
@@ -13,7 +14,7 @@ const REASON_CHARS_MAX: usize = 500;
 pub enum Error {
     /// The settings cannot be used.
     #[error("{0}")]
-    Settings(String),
+    Settings(SettingError),
     #[error("cannot reach InfluxDB at {url}: {reason}")]
     Unreachable { url: String, reason: String },
     #[error("InfluxDB at {url} did not respond in time; see the timeout setting in [[influxdb]]")]

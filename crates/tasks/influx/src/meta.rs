@@ -1,7 +1,7 @@
 //! The client of a meta node of InfluxDB Enterprise, which knows the users of its cluster.
 
 use crate::{Credentials, Tls};
-use http_client::root_cause;
+use http_client::{SettingError, root_cause};
 use reqwest::header::{AUTHORIZATION, LOCATION};
 use reqwest::{Client, Response, StatusCode, Url};
 use serde::Deserialize;
@@ -45,7 +45,7 @@ impl MetaNode {
         uses_tls: bool,
         tls: &Tls,
         credentials: Credentials,
-    ) -> Result<MetaNode, String> {
+    ) -> Result<MetaNode, SettingError> {
         let scheme = if uses_tls { "https" } else { "http" };
         let url = Url::parse(&format!("{scheme}://{address}"));
         let url = url.map_err(|error| format!("{address:?} is not host:port: {error}"))?;

@@ -63,5 +63,6 @@ impl Cluster {
 fn plain_text(lines: &[u8]) -> Result<Bytes, Error> {
     let mut text = Vec::new();
     let read = GzDecoder::new(lines).read_to_end(&mut text);
-    read.map(|_| text.into()).map_err(|error| Error::Settings(format!("the points cannot be read: {error}")))
+    read.map(|_| text.into())
+        .map_err(|error| Error::Settings(format!("the points cannot be read: {error}").into()))
 }

@@ -61,8 +61,7 @@ impl NodeStats {
         if self.ungrouped { groups.min(1) } else { groups }
     }
 
-    /// Counts points that the node could not use. The message reads `what failed: why`; `at` is the
-    /// clock of the entry that contained them.
+    /// Counts points that the node could not use. `at` is the clock of the entry that contained them.
     pub fn error(&self, points: u64, error: &NodeError, at: Time) {
         self.errors.fetch_add(points, Relaxed);
         self.reasons().add(error, points, at);

@@ -2,6 +2,7 @@
 
 use crate::servers::Servers;
 use crate::{Failure, ResourceState, Tls, plain};
+use files::SettingError;
 use reqwest::Client;
 
 pub struct Swarm {
@@ -11,7 +12,7 @@ pub struct Swarm {
 
 impl Swarm {
     /// The error names the file of `tls` that cannot be used.
-    pub fn new(servers: &[String], tls: &Tls) -> Result<Swarm, String> {
+    pub fn new(servers: &[String], tls: &Tls) -> Result<Swarm, SettingError> {
         // Docker's own name for its addresses.
         let scheme = if *tls == Tls::default() { "http" } else { "https" };
         let url = |server: &String| match server.strip_prefix("tcp://") {

@@ -1,7 +1,7 @@
 //! Requests to the provider, limited in time and size. Redirects are not followed, because requests carry secrets.
 
 use futures::future::BoxFuture;
-use http_client::{Tls, root_cause};
+use http_client::{SettingError, Tls, root_cause};
 use oauth2::url::Url;
 use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
 use reqwest::RequestBuilder;
@@ -19,7 +19,7 @@ pub struct Transport(reqwest::Client);
 pub struct TransportError(String);
 
 impl Transport {
-    pub fn new(ca: &str) -> Result<Transport, String> {
+    pub fn new(ca: &str) -> Result<Transport, SettingError> {
         http_client::client_without_redirects(&Tls { ca: ca.to_owned(), ..Tls::default() }).map(Transport)
     }
 

@@ -2,6 +2,7 @@
 
 use super::{Discoverer, List, add, address, client, json};
 use config::tables::Consul;
+use files::SettingError;
 use reqwest::{Client, RequestBuilder};
 use serde::Deserialize;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ struct Instance {
     service_port: u16,
 }
 
-pub fn discoverer(section: &Consul) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Consul) -> Result<Discoverer, SettingError> {
     let Consul { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;
     Ok(Discoverer::new(INTERVAL, Catalog { section: section.clone(), client }, find))

@@ -6,6 +6,7 @@ mod targets;
 use super::cloud::pages;
 use super::{Detail, Discoverer, Target, json};
 use config::tables::Kubernetes;
+use files::SettingError;
 use http_client::Tls;
 use reqwest::{Client, Url};
 use resources::{Item, Page};
@@ -27,14 +28,12 @@ struct Api {
     detail: Detail,
 }
 
-pub fn discoverer(section: &Kubernetes, detail: Detail) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Kubernetes, detail: Detail) -> Result<Discoverer, SettingError> {
     let mut tls = Tls { ca: section.ca_path.clone(), ..Tls::default() };
     let mut servers = section.api_servers.clone();
     if section.in_cluster {
         if std::env::var_os("KUBERNETES_SERVICE_HOST").is_none() {
-            return Err(
-                "kubernetes.in-cluster: KUBERNETES_SERVICE_HOST is not set: is this a pod?".to_owned()
-            );
+            return Err("kubernetes.in-cluster: KUBERNETES_SERVICE_HOST is not set: is this a pod?".into());
         }
         servers = vec![in_cluster_url(&|name| std::env::var(name).ok())];
         tls.ca = format!("{SERVICE_ACCOUNT}/ca.crt");

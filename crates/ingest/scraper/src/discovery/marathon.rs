@@ -2,6 +2,7 @@
 
 use super::{Discoverer, List, add, address, client, json};
 use config::tables::Marathon;
+use files::SettingError;
 use reqwest::Client;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ struct Task {
     ports: List<u16>,
 }
 
-pub fn discoverer(section: &Marathon) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Marathon) -> Result<Discoverer, SettingError> {
     let Marathon { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;
     Ok(Discoverer::new(section.refresh_interval, Servers { section: section.clone(), client }, find))

@@ -3,6 +3,7 @@
 use super::cloud::require;
 use super::{Discoverer, List, add, client, json};
 use config::tables::Triton;
+use files::SettingError;
 use reqwest::Client;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ struct Container {
     vm_uuid: String,
 }
 
-pub fn discoverer(section: &Triton) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Triton) -> Result<Discoverer, SettingError> {
     require("triton", &[("endpoint", &section.endpoint), ("dns-suffix", &section.dns_suffix)])?;
     let Triton { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;

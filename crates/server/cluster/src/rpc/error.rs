@@ -11,7 +11,7 @@ pub enum Error {
     )]
     Unprotected,
     #[error("cannot load {}: {why}; check [rpc] {key}", path.display())]
-    File { path: PathBuf, key: &'static str, why: String },
+    File { path: PathBuf, key: &'static str, why: files::SettingError },
     #[error("cannot use the certificate of the peer port: {0}; check [rpc] ssl-ca, ssl-cert and ssl-key")]
     Certificate(String),
     #[error("cannot listen on {address} for other members: {why}; set [rpc] bind-address")]

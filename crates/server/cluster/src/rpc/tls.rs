@@ -1,6 +1,7 @@
 //! Mutual TLS with certificates from files, which are loaded again when they change.
 
 use super::Error;
+use files::SettingError;
 use files::certificates::{self, Reloader};
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;
@@ -87,7 +88,7 @@ fn client(
 fn roots(path: &Path) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path, "ssl-ca")? {
-        roots.add(certificate).map_err(|why| unusable(path, "ssl-ca", why))?;
+        roots.add(certificate).map_err(|why| unusable(path, "ssl-ca", why.to_string().into()))?;
     }
     Ok(roots)
 }
@@ -96,8 +97,8 @@ fn certificates(path: &Path, key: &'static str) -> Result<Vec<CertificateDer<'st
     certificates::chain(path).map_err(|why| unusable(path, key, why))
 }
 
-fn unusable(path: &Path, key: &'static str, why: impl ToString) -> Error {
-    Error::File { path: path.to_owned(), key, why: why.to_string() }
+fn unusable(path: &Path, key: &'static str, why: SettingError) -> Error {
+    Error::File { path: path.to_owned(), key, why }
 }
 
 /// Checks that a certificate is for a host name or IP address. TLS has verified its signatures
