@@ -3,11 +3,12 @@
 use crate::journal::{Journal, PendingProposal};
 use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, ready};
+use futures::future::{BoxFuture, Shared, join_all, ready};
 use limits::Backoff;
 use model::{Entry, Series, SourceRun, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pipeline::node::NodeResponse;
+use shard::backfill::{NewestTimes, Source};
 use shard::clock::Clock;
 use shard::directory::{Directory, SharedDirectory};
 use shard::entry::{AuxiliaryEntry, CallResponse, kind};
@@ -18,11 +19,19 @@ use shard::taken::{FREE_SERIES, NAMED};
 use shard::translation::{Translation, swap_series};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
+use store::Log;
 
 /// Maximum nanoseconds by which a write's clock may be ahead of the local clock. Later times are clamped.
 const CLOCK_SKEW_MAX: Time = 1_000_000_000;
 
 const RESPONSE_BACKOFF: Backoff = Backoff::millis(10, 500);
+
+/// Bytes at the end of the log that are searched for points which overtake a backfill.
+const TAIL_BYTES_MAX: u64 = 64 << 20;
+
+/// A backfill counts as finished this long after its last write.
+const BACKFILL_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Resolves when a write is committed.
 pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
@@ -58,6 +67,16 @@ pub struct OpenIntake {
     pub tables: Option<catalog::tables::Tables>,
     /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.
     pub accepts_points: bool,
+    backfill: Option<Backfill>,
+}
+
+/// What a leader tracks only while members backfill.
+struct Backfill {
+    /// Shared with the reader of the log, which must not hold up the intake.
+    newest: Arc<Mutex<NewestTimes>>,
+    /// `newest` includes the writes from before the backfill.
+    is_seeded: bool,
+    last_write: Instant,
 }
 
 /// Maps a sender's series numbers to the shard's.
@@ -105,6 +124,7 @@ impl Intake {
             resets: Arc::default(),
             tables: None,
             accepts_points: false,
+            backfill: None,
         });
     }
 
@@ -192,6 +212,30 @@ impl Intake {
         Ok(())
     }
 
+    /// Call this before offering a write. For the first of a backfill, it reads the newest timestamps from the shard's log.
+    pub async fn prepare_for(&self, entry: &Entry, log: &Log, shard: u32) {
+        if Source::of_entry(entry).is_none() {
+            return;
+        }
+        let Some(newest) = self.with(OpenIntake::track_backfill).flatten() else { return };
+
+        // Later writes are tracked, but earlier ones may not be in the log yet. One that fails closes the intake.
+        let in_flight = self.with(|open| open.in_flight.values().cloned().collect::<Vec<_>>());
+        join_all(in_flight.unwrap_or_default()).await;
+        tokio::task::block_in_place(|| {
+            shard::tail::read_recent(log, shard, TAIL_BYTES_MAX, |logged| newest.lock().note(logged));
+        });
+
+        self.with(|open| {
+            // The series may have been freed meanwhile, or the intake reopened.
+            if let Some(backfill) = &mut open.backfill
+                && Arc::ptr_eq(&backfill.newest, &newest)
+            {
+                backfill.is_seeded = true;
+            }
+        });
+    }
+
     /// Accepts another member's write. `entry` uses the session's series numbers; `series` are those new to the session.
     pub fn offer(
         &self,
@@ -243,7 +287,17 @@ impl Intake {
             self.define_unlogged(open)?;
         }
 
+        let is_seeded = open.backfill.as_ref().is_some_and(|backfill| backfill.is_seeded);
+        if Source::of_entry(entry).is_some() && !is_seeded {
+            return Err(NotAccepted);
+        }
+
         swap_series(&mut entry.runs, &mut columns);
+        let named = entry.named.len();
+        if let Some(backfill) = &open.backfill {
+            backfill.newest.lock().mark_overtaken(entry);
+        }
+
         let clock = entry.clock;
         let first_series = entry.first_series;
         let clamped_clock = clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX));
@@ -253,6 +307,7 @@ impl Intake {
         entry.clock = clock;
         entry.first_series = first_series;
         entry.new_series = Vec::new();
+        entry.named.truncate(named);
         swap_series(&mut entry.runs, &mut columns);
         pending
     }
@@ -276,6 +331,7 @@ impl Intake {
 
         open.sessions = random();
         open.translation = Translation::default();
+        open.backfill = None;
         Ok(pending)
     }
 
@@ -301,6 +357,7 @@ impl Intake {
 
         if !open.sequencer.has_accepted(identity) {
             open.sequencer.accept(&sequenced);
+            open.note_times(entry);
         }
 
         let pending = self.pending(open.epoch, proposed);
@@ -334,6 +391,28 @@ impl OpenIntake {
         let mut columns =
             self.translation.columns(source, runs, |series| directory.number(&series.origin, &series.tags));
         swap_series(runs, &mut columns);
+    }
+
+    /// Starts or continues to track the newest timestamps. Returns them if they must still be seeded from the log.
+    fn track_backfill(&mut self) -> Option<Arc<Mutex<NewestTimes>>> {
+        let now = Instant::now();
+        let backfill = self.backfill.get_or_insert_with(|| Backfill {
+            newest: Arc::default(),
+            is_seeded: false,
+            last_write: now,
+        });
+        backfill.last_write = now;
+        (!backfill.is_seeded).then(|| backfill.newest.clone())
+    }
+
+    /// Tracks the timestamps of a proposed write, until the backfill has finished.
+    fn note_times(&mut self, entry: &Entry) {
+        let Some(backfill) = &self.backfill else { return };
+        if backfill.last_write.elapsed() < BACKFILL_IDLE_TIMEOUT {
+            backfill.newest.lock().note(entry);
+        } else {
+            self.backfill = None;
+        }
     }
 
     /// The result of a duplicate write, whose original is committed or in flight.

@@ -127,6 +127,11 @@ pub trait Definition: Any + Send + Sync {
     /// True if the node has state for each group. Then all points of a group must be in the same shard.
     fn is_stateful(&self) -> bool;
 
+    /// Decides whether the node gets [overtaken](Timeliness::Overtaken) points.
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Irrelevant
+    }
+
     /// True if the node has state that spans the groups of such an edge. Then all points of the
     /// task must be in the same shard.
     fn spans_groups(&self, _edge: EdgeKind) -> bool {
@@ -191,6 +196,29 @@ pub trait Definition: Any + Send + Sync {
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String>;
+}
+
+/// How points have reached the shard.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Timeliness {
+    Live,
+    /// A member accepted them while it was isolated.
+    Backfilled,
+    /// Backfilled, after newer points of their series.
+    Overtaken,
+}
+
+/// What the order of a stream's timestamps means to a node.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum TimeOrder {
+    /// An old point does no harm, and its results leave the node immediately.
+    Irrelevant,
+    /// Its state follows the latest point, so it gets no overtaken ones.
+    Required,
+    /// It may emit an old point later, among current ones. It gets no overtaken points if a node below requires order.
+    Deferred,
+    /// Its output is in order whatever it gets.
+    Restored,
 }
 
 /// The part of each point that a node needs from a parent that keeps points.
@@ -532,6 +560,7 @@ pub struct Cx<'a> {
     pub(crate) points: &'a crate::memory::Points,
     /// Points of its input that the node could not use in this call.
     pub(crate) errors: u64,
+    pub(crate) timeliness: Timeliness,
 }
 
 impl Cx<'_> {

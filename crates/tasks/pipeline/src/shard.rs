@@ -1,6 +1,7 @@
 //! A shard: the tasks, the series and the groups of one slice of the key space. It is a
 //! deterministic state machine: entries go in, effects come out.
 
+mod backfill;
 pub mod checkpoint;
 mod feed;
 mod forget;
@@ -24,7 +25,7 @@ use crate::endpoint::EndpointRow;
 use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
-use crate::node::{AnyNode, Effects, Log};
+use crate::node::{AnyNode, Effects, Log, Timeliness};
 use crate::summary::{Activity, Records};
 use crate::task::{Failure, RestoredLevels, Task};
 use crate::view::Views;
@@ -59,6 +60,8 @@ pub struct Shard {
     pub(crate) stopwatch: Option<Stopwatch>,
     run_hook: Option<RunHook>,
     pub(crate) entries: u64,
+    /// That of the points which are being applied.
+    timeliness: Timeliness,
     /// No node wants a tick before this time.
     pub(crate) due: Time,
     pub(crate) lifetimes: Lifetimes,
@@ -89,6 +92,7 @@ impl Shard {
             stopwatch,
             run_hook: None,
             entries: 0,
+            timeliness: Timeliness::Live,
             due: Time::MAX,
             lifetimes: Lifetimes::default(),
             sweep: Time::MAX,

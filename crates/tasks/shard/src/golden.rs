@@ -1,5 +1,6 @@
 //! Golden bytes of the entries of a shard's log, of task definitions, and of what a shard adds to a checkpoint.
 
+use crate::backfill::{NewestTimes, tests::write};
 use crate::changes::{Change, Changes};
 use crate::crashes::{self, Crash};
 use crate::definition::{Definition, Run};
@@ -18,6 +19,7 @@ fn formats_are_unchanged() {
         samples.hint("Var.value", Hint::Text("1.5"));
         entries(samples);
         checkpoint(samples);
+        backfill(samples);
         samples.require_types("shard", &[]);
     });
 }
@@ -77,6 +79,16 @@ fn entries(samples: &mut Samples) {
             other => Err(format!("it is {other:?}")),
         },
     );
+}
+
+fn backfill(samples: &mut Samples) {
+    let mut newest = NewestTimes::default();
+    newest.note(&write(None, &[(0, 10)]));
+    let mut entry = write(Some(3), &[(0, 4), (1, 5), (0, 6)]);
+    newest.mark_overtaken(&mut entry);
+
+    let header = Header { sender: 7, number: 8, chain: Chain::begin(9).next() };
+    samples.bytes("backfilled points entry", &header.encode(&entry));
 }
 
 fn checkpoint(samples: &mut Samples) {

@@ -5,6 +5,7 @@
 //! [`feed`] to the shard's thread ([`worker`]), which runs them ([`running`]). The side effects of tasks go to a
 //! [`world`]. This crate does not know whether the log is local or replicated by Raft.
 
+pub mod backfill;
 pub mod backlog;
 pub mod changes;
 pub mod clock;
@@ -26,6 +27,7 @@ mod schedule;
 pub mod sequencer;
 pub mod series_memory;
 pub mod status;
+pub mod tail;
 pub mod taken;
 pub mod tasks;
 pub mod translation;

@@ -1,5 +1,6 @@
 //! A shard that this member runs: its pipeline, and how the entries of its log change it.
 
+use crate::backfill::{Source, take_overtaken};
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::Run;
@@ -13,7 +14,7 @@ use crate::world::{Checkpoint, World, publish};
 use model::codec::Decoder;
 use model::{Identity, Time};
 use pipeline::Shard;
-use pipeline::node::{Effects, Request, Write};
+use pipeline::node::{Effects, Request, Timeliness, Write};
 use pipeline::task::{Failure, FailureKind};
 use raft_log::{CommittedEntry, Content, Position, Proposal};
 use std::collections::{BTreeMap, VecDeque};
@@ -223,7 +224,7 @@ impl RunningShard {
                 }
 
                 self.clock = entry.clock;
-                if entry.points() > POINTS_PER_PART {
+                if entry.points() > POINTS_PER_PART || Source::of_entry(&entry).is_some() {
                     self.apply_in_parts(index, entry, cx.world, effects);
                 } else {
                     self.shard.apply(index, entry, effects);
@@ -246,7 +247,7 @@ impl RunningShard {
         }
     }
 
-    /// Applies an entry as if it had been several small ones, and publishes the events of each.
+    /// Applies an entry as if it had been several small ones, and publishes the events of each. Overtaken points run first.
     fn apply_in_parts(
         &mut self,
         index: u64,
@@ -258,15 +259,24 @@ impl RunningShard {
         let new_series = std::mem::take(&mut entry.new_series);
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         let without_points = model::Entry { clock, new_series, ..model::Entry::default() };
-        self.shard.apply_part(&mut identity, without_points, effects);
+        self.shard.apply_part(&mut identity, without_points, Timeliness::Live, effects);
 
-        for part in entry.parts(POINTS_PER_PART) {
-            self.shard.apply_part(&mut identity, part, effects);
-            // The entry is not to blame if the process crashes while `publish` blocks.
-            self.marks.done(self.number);
-            self.note_revisions(effects);
-            publish(world, effects);
-            self.marks.begin(self.number, index, clock);
+        let sections = if Source::of_entry(&entry).is_some() {
+            let overtaken = take_overtaken(&mut entry);
+            vec![(overtaken, Timeliness::Overtaken), (entry, Timeliness::Backfilled)]
+        } else {
+            vec![(entry, Timeliness::Live)]
+        };
+
+        for (section, timeliness) in sections {
+            for part in section.parts(POINTS_PER_PART) {
+                self.shard.apply_part(&mut identity, part, timeliness, effects);
+                // The entry is not to blame if the process crashes while `publish` blocks.
+                self.marks.done(self.number);
+                self.note_revisions(effects);
+                publish(world, effects);
+                self.marks.begin(self.number, index, clock);
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 //! The last write that a shard has accepted from each sender, so that a retried write counts once.
 
+use crate::backfill::is_mark;
 use model::{Identity, NamedWrite};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ impl LastWrites {
     /// Remembers the names of merged writes. Returns the lines of those that were known.
     pub fn record_named(&mut self, writes: &[NamedWrite], clock: i64) -> Vec<Range<u32>> {
         let mut duplicates = Vec::new();
-        for write in writes {
+        for write in writes.iter().filter(|write| !is_mark(write)) {
             if self.last(write.name) == 0 {
                 self.record(write.name, NAMED, clock);
             } else {

@@ -70,6 +70,7 @@ mod network;
 mod on_call;
 mod operations;
 mod oracle;
+mod overtaken;
 mod pager;
 mod points;
 mod posts;
@@ -83,6 +84,7 @@ mod story;
 mod summaries;
 mod traffic;
 mod unkeyed;
+mod views;
 mod writers;
 
 use coverage::Coverage;

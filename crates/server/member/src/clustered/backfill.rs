@@ -8,6 +8,7 @@ use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
 use model::codec::Decoder;
+use shard::backfill::{MARKS_VERSION, Source};
 use shard::directory::SharedDirectory;
 use shard::entry::{HEADER, Header, group, kind};
 use shard::taken::is_loopback;
@@ -43,11 +44,13 @@ impl Member {
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
 
+        let source = (self.catalog().version() >= MARKS_VERSION).then(|| Source::of_member(self.me()));
+
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0);
         tokio::select! {
             () = sender.run_to_cluster(self) => Err(transient!("the server is stopping")),
-            sent = send_all(&sender, from, &directory, entries) => sent,
+            sent = send_all(&sender, from, &directory, entries, source) => sent,
         }
     }
 }
@@ -57,6 +60,7 @@ async fn send_all(
     from: &Host,
     directory: &SharedDirectory,
     entries: RangeInclusive<u64>,
+    source: Option<Source>,
 ) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
     let known = directory.lock().len();
@@ -78,7 +82,11 @@ async fn send_all(
             return Ok(points);
         }
 
-        for logged in read.into_iter().flatten() {
+        for mut logged in read.into_iter().flatten() {
+            if let Some(source) = source {
+                source.mark(&mut logged.entry);
+            }
+
             points += logged.entry.points() as u64;
             let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity));
             bytes += logged.bytes;

@@ -15,6 +15,7 @@ use model::codec::Decoder;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
+use store::Log;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -100,13 +101,13 @@ impl Sender {
         };
 
         match own {
-            Some(replica) => self.local(&replica, unacked).await,
+            Some(replica) => self.local(&replica, &member.host.recovery.log, unacked).await,
             None => SessionEnd::NotLeading(None),
         }
     }
 
     /// Sends to this member's own replica.
-    async fn local(&self, replica: &Replica, unacked: &mut VecDeque<Write>) -> SessionEnd {
+    async fn local(&self, replica: &Replica, log: &Log, unacked: &mut VecDeque<Write>) -> SessionEnd {
         let Some(mut session) = replica.intake.session() else { return SessionEnd::NotLeading(None) };
         let backlog = &replica.feed.backlog;
         let mut pending: FuturesOrdered<PendingCommit> = FuturesOrdered::new();
@@ -114,6 +115,7 @@ impl Sender {
         loop {
             while offered < unacked.len() {
                 let Write { identity, directory, entry, .. } = &mut unacked[offered];
+                replica.intake.prepare_for(entry, log, replica.shard).await;
                 match replica.intake.offer_own(&mut session, *identity, directory, entry) {
                     Ok(response) => pending.push_back(response),
                     Err(NotAccepted) => return SessionEnd::NotLeading(None),
@@ -225,7 +227,12 @@ fn read_hint(text: &str) -> Option<MemberId> {
 
 /// The leader's side of a write stream: accepts frames and acknowledges them once committed. Returns when the stream ends or
 /// leadership is lost.
-pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: mpsc::Sender<Bytes>) {
+pub async fn receive(
+    replica: Arc<Replica>,
+    log: Arc<Log>,
+    mut frames: cluster::Frames,
+    acks: mpsc::Sender<Bytes>,
+) {
     let Some(mut session) = replica.intake.session() else { return };
     let mut decoder = Decoder::new();
     let mut pending: FuturesOrdered<_> = FuturesOrdered::new();
@@ -248,7 +255,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
             }
             () = replica.feed.backlog.wait_for_capacity(), if next.is_some() => {
                 let frame = next.take().unwrap_or_default();
-                match accept_frame(&replica, &mut session, &mut decoder, &frame) {
+                match accept_frame(&replica, &log, &mut session, &mut decoder, &frame).await {
                     Ok(Some((number, response))) => pending.push_back(async move { (number, response.await) }),
                     Ok(None) => {}
                     Err(why) if why.is_transient() => return,
@@ -263,8 +270,9 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
 }
 
 /// Returns `None` if the frame only defines series.
-fn accept_frame(
+async fn accept_frame(
     replica: &Replica,
+    log: &Log,
     session: &mut Session,
     decoder: &mut Decoder,
     frame: &[u8],
@@ -281,6 +289,7 @@ fn accept_frame(
         return replica.intake.define(session, &series).map(|()| None).map_err(closed);
     }
 
+    replica.intake.prepare_for(&entry, log, replica.shard).await;
     let response = replica.intake.offer(session, (sender, own), &series, &mut entry);
     Ok(Some((number, response.map_err(closed)?)))
 }

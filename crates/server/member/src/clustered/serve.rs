@@ -203,7 +203,7 @@ impl Member {
             return Err(not_leading(leader));
         }
         let (acks, outgoing) = mpsc::channel(ACKS_MAX);
-        tokio::spawn(receive(replica.replica.clone(), frames, acks));
+        tokio::spawn(receive(replica.replica.clone(), self.host.recovery.log.clone(), frames, acks));
         Ok(ReceiverStream::new(outgoing).boxed())
     }
 

@@ -27,7 +27,7 @@ pub use watched::Thresholds;
 
 use crate::args::{Args, ArgumentError, Duration};
 use crate::node::needs::{AlertTopics, InlineHandler, Need};
-use crate::node::{AnyNode, Build, Definition, Kind};
+use crate::node::{AnyNode, Build, Definition, Kind, TimeOrder};
 use crate::properties;
 use crate::rowwise::compile_lambda;
 use crate::stats::NodeStats;
@@ -334,6 +334,10 @@ impl Definition for Alert {
             return Err("for and keepFiringFor must not be negative".into());
         }
         self.handlers.iter().try_for_each(ScriptHandler::validate)
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

@@ -11,7 +11,7 @@ mod operator;
 use crate::args::Duration;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
-use crate::node::{AnyNode, Build, Definition};
+use crate::node::{AnyNode, Build, Definition, TimeOrder};
 use crate::rowwise::compile_lambda;
 use decision::Limits;
 use model::Name;
@@ -123,6 +123,10 @@ impl Definition for Autoscale {
             Some(_) => Ok(()),
             None => Err("replicas must be set: a lambda for the number of replicas".to_owned()),
         }
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

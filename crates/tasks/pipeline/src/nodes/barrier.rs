@@ -7,7 +7,7 @@
 
 use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, Timeliness};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -136,7 +136,14 @@ impl Operator {
         for (row, (&time, &group)) in rows.enumerate() {
             let state = states.get(group);
             self.start_if_new(state, now);
-            if !self.pass(state, time, now) {
+
+            // An overtaken point must not take the time of the next idle barrier back.
+            let passes = if cx.timeliness == Timeliness::Overtaken {
+                time >= state.barrier
+            } else {
+                self.pass(state, time, now)
+            };
+            if !passes {
                 dropped.push(row as u32);
             }
         }

@@ -3,7 +3,7 @@
 use crate::args::Args;
 use crate::edge::Message;
 use crate::logfmt::pair;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Column, Data, Rows, Value};
@@ -31,6 +31,10 @@ pub struct ChangeDetect {
 }
 
 impl Definition for ChangeDetect {
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

@@ -16,7 +16,7 @@ use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
 use crate::merge::queue::RowQueue;
 use crate::merge::{Pick, gather};
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::rowwise::{Predicate, compile_lambda};
@@ -107,6 +107,10 @@ impl Definition for Combine {
             return Err("cannot use the same prefix name see .as() property method".into());
         }
         Ok(())
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Deferred
     }
 
     fn is_stateful(&self) -> bool {

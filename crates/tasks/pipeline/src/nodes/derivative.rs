@@ -4,7 +4,7 @@ use super::influxql::go_kind;
 use crate::args::Duration;
 use crate::edge::{Message, Run};
 use crate::logfmt::pair;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -41,6 +41,10 @@ pub struct Derivative {
 }
 
 impl Definition for Derivative {
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

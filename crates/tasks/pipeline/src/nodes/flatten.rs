@@ -12,7 +12,7 @@ use crate::args::Duration;
 use crate::cadence::Cadence;
 use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -58,6 +58,10 @@ impl Definition for Flatten {
     fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
         let input = Cadence::of(parents);
         if edge == EdgeKind::Stream { input.every(self.tolerance).buffered() } else { input }
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Deferred
     }
 
     fn is_stateful(&self) -> bool {

@@ -7,7 +7,9 @@ mod row;
 use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{AnyNode, Build, Call, Cx, Definition, Kind, Node, NodeResponse, Request, Server};
+use crate::node::{
+    AnyNode, Build, Call, Cx, Definition, Kind, Node, NodeResponse, Request, Server, TimeOrder,
+};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
@@ -104,6 +106,10 @@ impl Definition for HttpPost {
         } else {
             Ok(())
         }
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        if self.code_field.is_empty() { TimeOrder::Irrelevant } else { TimeOrder::Deferred }
     }
 
     fn is_stateful(&self) -> bool {

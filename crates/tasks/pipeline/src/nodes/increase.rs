@@ -3,7 +3,7 @@
 
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::per_series::{PerSeries, is_late, key};
 use crate::properties;
 use crate::reasons::NodeError;
@@ -45,6 +45,10 @@ impl Definition for Increase {
             return Err("the unit of increase must be positive".into());
         }
         Ok(())
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

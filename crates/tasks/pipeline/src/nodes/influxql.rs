@@ -26,7 +26,7 @@ pub(super) use points::{InputKind, go_kind, why_not};
 use crate::args::{Args, ArgumentError, Duration};
 use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
-use crate::node::{AnyNode, Build, Definition, Demand, Kind, Property};
+use crate::node::{AnyNode, Build, Definition, Demand, Kind, Property, TimeOrder};
 use crate::properties;
 use function::{Function, Method};
 use holt_winters::HoltWinters;
@@ -194,6 +194,14 @@ impl Definition for InfluxQl {
             Demand::All
         } else {
             Demand::Field(self.function.field.clone())
+        }
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        match self.function.method {
+            Method::CumulativeSum => TimeOrder::Irrelevant,
+            method if method.is_transformation() => TimeOrder::Required,
+            _ => TimeOrder::Deferred,
         }
     }
 

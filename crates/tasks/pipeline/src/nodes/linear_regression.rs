@@ -5,7 +5,7 @@ use super::increase::finite;
 use super::influxql::{Place, PointBuilder};
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
-use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -69,6 +69,10 @@ impl Regression {
 impl Definition for Regression {
     fn demand(&self) -> Demand {
         Demand::Field(self.field.clone())
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

@@ -6,7 +6,7 @@
 use super::increase::finite;
 use crate::edge::{EdgeKind, Message, Run};
 use crate::group::GroupBy;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::per_series::{PerSeries, key};
 use crate::properties;
 use crate::reshard::Targets;
@@ -63,6 +63,10 @@ pub struct MarkDuplicates {
 }
 
 impl Definition for MarkDuplicates {
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

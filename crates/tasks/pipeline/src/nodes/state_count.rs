@@ -3,7 +3,7 @@
 
 use crate::edge::EdgeKind;
 use crate::lookback::Lookback;
-use crate::node::{AnyNode, Build, Definition, Kind};
+use crate::node::{AnyNode, Build, Definition, Kind, TimeOrder};
 use crate::properties;
 use crate::rowwise::{Predicate, compile_lambda};
 use crate::tracking::{Track, Tracking};
@@ -36,6 +36,10 @@ impl Definition for StateCount {
     fn extend_lookback(&self, lookback: &mut Lookback, edge: EdgeKind) {
         // Each batch starts from scratch.
         lookback.counters.extend((edge == EdgeKind::Stream).then(|| self.as_.as_str().into()));
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

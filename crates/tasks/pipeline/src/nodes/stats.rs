@@ -12,7 +12,7 @@ use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::state::{AnyStates, States};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
@@ -48,6 +48,10 @@ pub struct Stats {
 impl Definition for Stats {
     fn cadence(&self, _parents: &[Cadence], _edge: EdgeKind) -> Cadence {
         Cadence::default().every(self.interval)
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Restored
     }
 
     fn is_stateful(&self) -> bool {
@@ -91,6 +95,25 @@ pub fn count_arrived(states: &mut dyn AnyStates, group: u32, points: u64, entry:
     let states: &mut dyn Any = states;
     if let Some(states) = states.downcast_mut::<States<PointCount>>() {
         add(states, group, points as i64, entry);
+    }
+}
+
+/// Makes the groups of a message known without counting its points.
+pub(crate) fn note_groups(states: &mut dyn AnyStates, message: &Message) {
+    let states: &mut dyn Any = states;
+    let Some(states) = states.downcast_mut::<States<PointCount>>() else { return };
+    match message {
+        Message::None => {}
+        Message::Stream(run) => {
+            for &group in run.groups.iter() {
+                states.get(group);
+            }
+        }
+        Message::Batches(batches) => {
+            for batch in batches {
+                states.get(batch.group);
+            }
+        }
     }
 }
 

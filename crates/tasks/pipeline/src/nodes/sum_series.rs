@@ -7,7 +7,7 @@ use super::increase::finite;
 use super::influxql::{Place, PointBuilder};
 use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Message};
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::per_series::{PerSeries, is_late, key};
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -38,6 +38,10 @@ pub struct SumSeries {
 impl Definition for SumSeries {
     fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
         Cadence::of(parents).buffered()
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Required
     }
 
     fn is_stateful(&self) -> bool {

@@ -11,7 +11,7 @@ mod runner;
 
 use crate::args::{Args, ArgumentError, same_name};
 use crate::edge::EdgeKind;
-use crate::node::{AnyNode, Build, Definition, Kind};
+use crate::node::{AnyNode, Build, Definition, Kind, TimeOrder};
 use crate::nodes::alert::handlers::InlineKind;
 use data::{Functions, Info, Init};
 use model::Kind as ValueKind;
@@ -107,6 +107,10 @@ impl Definition for Udf {
         };
         self.options.push((name.clone(), values));
         Ok(true)
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Deferred
     }
 
     fn is_stateful(&self) -> bool {

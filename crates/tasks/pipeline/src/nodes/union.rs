@@ -18,7 +18,7 @@ use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
 use crate::merge::order::InOrder;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
 use crate::properties;
 use crate::state::{GroupState, States};
 use hashbrown::HashMap;
@@ -68,6 +68,10 @@ impl Definition for Union {
 
     fn group_by(&self, parents: &[GroupBy]) -> GroupBy {
         super::join::most_specific(parents)
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Deferred
     }
 
     fn is_stateful(&self) -> bool {

@@ -4,6 +4,8 @@
 //! batch that it triggers. A gap of many intervals gives one batch, and the next emission counts from that
 //! point. Points are purged in the order of their arrival, so a late point stays if one that arrived before
 //! it stays. Kapacitor has no `lateness`; with it, points are first put in the order of their times.
+//!
+//! An [overtaken](Timeliness::Overtaken) point is only in those batches by time that cover its timestamp.
 
 pub(crate) mod ahead;
 mod late;
@@ -15,7 +17,7 @@ use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
 use crate::lookback::Lookback;
-use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node, TimeOrder, Timeliness};
 use crate::properties;
 use crate::state::States;
 use ahead::WindowsAhead;
@@ -86,6 +88,11 @@ impl Window {
             && self.lateness == 0
     }
 
+    /// Whether `t` is before the period of the batch at `due`, and so of all later ones.
+    pub(crate) fn has_passed(&self, t: Time, due: Time) -> bool {
+        t < due.saturating_sub(self.period)
+    }
+
     /// Returns when the first batch of a group is due, if its first point has the time `t`.
     pub fn first_emit(&self, t: Time) -> Time {
         if !self.fill_period {
@@ -152,6 +159,10 @@ impl Definition for Window {
         Ok(())
     }
 
+    fn time_order(&self) -> TimeOrder {
+        if self.period_count > 0 { TimeOrder::Deferred } else { TimeOrder::Restored }
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }
@@ -190,7 +201,7 @@ struct WindowState {
     origin: Option<(Name, Name, Name)>,
     /// The time or the count of points at which the next batch is due.
     next_emit: i64,
-    /// Number of points that a window by count has seen.
+    /// Number of points that a window by count has seen. In a window by time, the overtaken points since its last batch.
     count: i64,
     buffer: Buffer,
 }
@@ -224,20 +235,27 @@ impl Node for ByTime {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut batches = Vec::new();
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
+        let is_overtaken = cx.timeliness == Timeliness::Overtaken;
         for (row, &group) in run.groups.iter().enumerate() {
             let held = states.get(group);
             let t = run.rows.times[row];
             if !held.started(run.rows.origins.get(row)) {
                 held.next_emit = self.window.first_emit(t);
+            } else if is_overtaken && t < held.next_emit {
+                if !self.window.has_passed(t, held.next_emit) {
+                    held.buffer.push(&run.rows, row, cx.series, &self.wanted);
+                    held.count += 1;
+                }
+                continue;
             } else if ahead.resets(t, held.next_emit) {
                 self.reset(held, t, &ahead);
             }
 
             let due = if self.window.every == 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
-                self.every_point(held, t)
+                self.every_point(cx, held, t)
             } else {
-                self.interval(held, t)
+                self.interval(cx, held, t)
             };
 
             if let Some(time) = due {
@@ -267,8 +285,8 @@ impl Node for ByTime {
                 held.next_emit = self.window.first_emit(time);
             }
             let due = match self.window.every {
-                0 => self.every_point(held, time),
-                _ => self.interval(held, time),
+                0 => self.every_point(cx, held, time),
+                _ => self.interval(cx, held, time),
             };
             due.map(|due| held.batch(cx, group, 0, due)).into_iter().collect()
         })
@@ -284,11 +302,28 @@ impl ByTime {
             if held.buffer.is_empty() { self.window.first_emit(t) } else { self.window.next_emit(t) };
     }
 
+    /// Moves overtaken points to their place in time. Behind newer points they would be purged too late.
+    fn sort_overtaken(&self, cx: &Cx<'_>, held: &mut WindowState) {
+        if std::mem::take(&mut held.count) == 0 {
+            return;
+        }
+
+        cx.expect_bytes(held.buffer.bytes());
+        let rows = std::mem::take(&mut held.buffer).rows(&Arc::new(marks::origin()));
+        let mut order: Vec<usize> = (0..rows.len()).collect();
+        order.sort_by_key(|&row| rows.times[row]);
+        for row in order {
+            held.buffer.push(&rows, row, cx.series, &self.wanted);
+        }
+    }
+
     /// Emits a batch with each point. The window is `(t - period, t]`.
-    fn every_point(&self, held: &mut WindowState, t: Time) -> Option<Time> {
+    fn every_point(&self, cx: &Cx<'_>, held: &mut WindowState, t: Time) -> Option<Time> {
         if t < held.next_emit {
             return None;
         }
+
+        self.sort_overtaken(cx, held);
         let oldest = t.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time > oldest);
         held.next_emit = t;
@@ -296,11 +331,13 @@ impl ByTime {
     }
 
     /// Emits a batch for each interval. The window is `[due - period, due)`, and `t` is not in it.
-    fn interval(&self, held: &mut WindowState, t: Time) -> Option<Time> {
+    fn interval(&self, cx: &Cx<'_>, held: &mut WindowState, t: Time) -> Option<Time> {
         let due = held.next_emit;
         if t < due {
             return None;
         }
+
+        self.sort_overtaken(cx, held);
         let oldest = due.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time >= oldest);
         held.next_emit = self.window.next_emit(t);

@@ -12,7 +12,7 @@ use super::influxql::{Acc, Fold, InfluxQl, InputKind, Place, PointBuilder, why_n
 use super::window::Window;
 use super::window::ahead::WindowsAhead;
 use crate::edge::{Flow, Mark, Message, Run};
-use crate::node::{AnyNode, Cx, Node};
+use crate::node::{AnyNode, Cx, Node, Timeliness};
 use crate::state::States;
 use crate::stats::NodeStats;
 use model::{Column, Data, Kind, Name, Time};
@@ -286,11 +286,14 @@ impl FusedWindow {
         add: impl Fn(&mut FusedState, V),
     ) {
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
+        let is_overtaken = cx.timeliness == Timeliness::Overtaken;
         let rows = run.rows.times.iter().zip(run.groups.iter()).zip(values);
         for (row, ((&time, &group), value)) in rows.enumerate() {
             let held = states.get(group);
             if time >= held.next_emit {
                 self.due(cx, held, run, row, done);
+            } else if is_overtaken && self.window.has_passed(time, held.next_emit) {
+                continue;
             } else if ahead.resets(time, held.next_emit) {
                 held.take(self.fold);
                 held.next_emit = self.window.first_emit(time);

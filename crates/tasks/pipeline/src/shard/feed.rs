@@ -1,12 +1,13 @@
 //! Passes the points of an entry to the tasks that read them.
 
+use super::backfill::Admissions;
 use super::walk::Stage;
 use super::{Shard, merge_repeated_errors};
 use crate::edge::{Message, Run};
 use crate::group::GroupTable;
 use crate::memory::Allowance;
 use crate::merge::merge;
-use crate::node::{Effects, Log, LogLevel};
+use crate::node::{Effects, Log, LogLevel, Timeliness};
 use crate::pieces::Pieces;
 use crate::task_index::Reader;
 use crate::view::{IncomingRun, ViewContext, groups_of};
@@ -20,12 +21,24 @@ const TIMED_EVERY: u64 = 16;
 impl Shard {
     /// Applies an entry of the log. The identities of the events in `effects` have its `index`.
     pub fn apply(&mut self, index: u64, entry: Entry, effects: &mut Effects) {
-        self.apply_part(&mut Identity { shard: self.number, index, sequence: 0 }, entry, effects);
+        self.apply_part(
+            &mut Identity { shard: self.number, index, sequence: 0 },
+            entry,
+            Timeliness::Live,
+            effects,
+        );
     }
 
     /// Applies a part of an entry. `identity` is that of the next event.
-    pub fn apply_part(&mut self, identity: &mut Identity, entry: Entry, effects: &mut Effects) {
+    pub fn apply_part(
+        &mut self,
+        identity: &mut Identity,
+        entry: Entry,
+        timeliness: Timeliness,
+        effects: &mut Effects,
+    ) {
         self.entries += 1;
+        self.timeliness = timeliness;
         for series in entry.new_series {
             self.series.push(series);
         }
@@ -80,7 +93,9 @@ impl Shard {
         effects: &mut Effects,
     ) {
         let env = self.env(at, now);
-        let mut pieces = self.select(at, wanted, arrived, (identity.index, &env, allowance), effects);
+        let admissions = Admissions::new(&self.tasks[at].task.graph, self.timeliness);
+        let mut pieces =
+            self.select(at, wanted, arrived, &admissions, (identity.index, &env, allowance), effects);
         let running = &mut self.tasks[at];
         let task = running.task.clone();
 
@@ -94,6 +109,7 @@ impl Shard {
             effects,
             stopwatch: if self.entries.is_multiple_of(TIMED_EVERY) { self.stopwatch } else { None },
             touches: true,
+            timeliness: self.timeliness,
             allowance,
             points: crate::memory::Points::default(),
         };
@@ -110,7 +126,7 @@ impl Shard {
             }
 
             let before = stage.points.count();
-            stage.run(running, &task, messages);
+            stage.run(running, &task, &admissions, messages);
             pieces.record_output(rows as usize, stage.points.count() - before);
         }
 
@@ -129,6 +145,7 @@ impl Shard {
         at: usize,
         wanted: &[Reader],
         arrived: &mut [IncomingRun],
+        admissions: &Admissions,
         (index, env, allowance): (u64, &Env, Allowance),
         effects: &mut Effects,
     ) -> Pieces {
@@ -203,7 +220,7 @@ impl Shard {
         }
 
         if running.arrivals.is_empty() {
-            running.count_arrived(&mut self.spaces, (arrived_points, arrived_points), index);
+            running.count_arrived(&mut self.spaces, (arrived_points, arrived_points), index, admissions);
         }
         pieces
     }

@@ -1,5 +1,6 @@
 //! The tasks of a shard, indexed so that an entry or a tick need not visit all of them.
 
+use super::backfill::{Admission, Admissions};
 use crate::group::GroupTable;
 use crate::group_set::GroupSet;
 use crate::memory::Account;
@@ -74,11 +75,12 @@ impl RunningTask {
     }
 
     /// Counts what has reached the source of the task: points of a stream, or batches and their points.
-    pub(crate) fn count_arrived(
+    pub(super) fn count_arrived(
         &mut self,
         spaces: &mut [GroupTable],
         (messages, points): (u64, u64),
         entry: u64,
+        admissions: &Admissions,
     ) {
         let task = self.task.clone();
         task.source_stats.collected.add(messages);
@@ -88,7 +90,8 @@ impl RunningTask {
                 let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
                 let group = spaces[self.spaces[tap].0].intern(ungrouped);
                 if let Some(states) = &mut self.states[tap] {
-                    crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
+                    let counted = if admissions.of(tap) == Admission::Points { points } else { 0 };
+                    crate::nodes::stats::count_arrived(&mut **states, group, counted, entry);
                 }
             }
         }

@@ -5,12 +5,14 @@
 //! fall silent simultaneously, barriers close the windows of all groups, and copies of all that they hold
 //! would be too much.
 
+use super::backfill::{Admission, Admissions};
 use super::{RunningTask, Shard, Stopwatch, merge_repeated_errors};
 use crate::edge::{Flow, Mark, Message};
 use crate::fusion::Half;
 use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
-use crate::node::{Cx, Effects, NodeResponse, Turn};
+use crate::node::{Cx, Effects, NodeResponse, Timeliness, Turn};
+use crate::nodes::stats::note_groups;
 use crate::pieces::Pace;
 use crate::task::{Operator, Task};
 use lambda::Env;
@@ -31,6 +33,7 @@ pub(crate) struct Stage<'a> {
     pub stopwatch: Option<Stopwatch>,
     /// The messages have new points, so their groups are not idle.
     pub touches: bool,
+    pub timeliness: Timeliness,
     /// Memory that the task may still take.
     pub allowance: Allowance,
     /// Points that nodes have emitted.
@@ -87,7 +90,13 @@ fn rows(message: &Message) -> u64 {
 
 impl Stage<'_> {
     /// Runs the graph once. `messages` has the points of the `from` nodes.
-    pub fn run(&mut self, running: &mut RunningTask, task: &Task, mut messages: Vec<Message>) {
+    pub(super) fn run(
+        &mut self,
+        running: &mut RunningTask,
+        task: &Task,
+        admissions: &Admissions,
+        mut messages: Vec<Message>,
+    ) {
         for (node, operator) in task.operators.iter().enumerate() {
             let Some(operator) = operator else { continue };
             let mut inputs: Vec<Message> = if operator.parents == [0] {
@@ -101,7 +110,15 @@ impl Stage<'_> {
                 }
                 inputs
             };
-            messages[node] = self.feed(running, node, operator, &mut inputs);
+
+            match admissions.of(node) {
+                Admission::Points => messages[node] = self.feed(running, node, operator, &mut inputs),
+                Admission::Groups => {
+                    let states = running.states[node].as_deref_mut().expect("an operator has states");
+                    note_groups(states, &inputs[0]);
+                }
+                Admission::Nothing => {}
+            }
         }
     }
 
@@ -220,7 +237,12 @@ impl Stage<'_> {
 
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The input of a batch task arrives as query responses, so it is counted for the source here.
-            running.count_arrived(self.spaces, (messages, points), self.identity.index);
+            running.count_arrived(
+                self.spaces,
+                (messages, points),
+                self.identity.index,
+                &Admissions::default(),
+            );
         }
 
         if running.task.graph.nodes[node].kind.grouped {
@@ -331,6 +353,7 @@ impl Stage<'_> {
             allowance: self.allowance,
             points: &self.points,
             errors: 0,
+            timeliness: self.timeliness,
         };
         (cx, &mut **running.states[node].as_mut().expect("an operator has states"))
     }
@@ -463,6 +486,7 @@ impl Shard {
             effects,
             stopwatch: None,
             touches: false,
+            timeliness: Timeliness::Live,
             allowance,
             points: Points::default(),
         };

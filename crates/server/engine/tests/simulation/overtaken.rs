@@ -1,0 +1,87 @@
+//! Backfilled points count, but never replace a state that newer points of their series have set.
+
+use super::member::{SHARDS, name};
+use super::scenes::leader;
+use super::stage::Scene;
+use serde_json::Value;
+use test_engine::receivers::{CRITICAL, OK, WARNING};
+use test_support::until_async;
+
+/// Waits until the only field at the endpoint `n` of a task has this value.
+async fn wait_for_value(scene: &Scene, task: &'static str, expected: f64) {
+    until_async(&format!("`{task}` to show {expected}"), async || {
+        let shown = scene.on(1, async move |engine| engine.endpoint(task, "n").await).await;
+        let rows = shown.map(|(shown, _)| shown).unwrap_or_default();
+        let row = rows.iter().flatten().next().map(|row| test_engine::row_text(row)).unwrap_or_default();
+        let value = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].as_f64();
+        if value == Some(expected) { Ok(()) } else { Err(row) }
+    })
+    .await;
+}
+
+async fn lead_all_shards(scene: &Scene, member: u64) {
+    for shard in 0..SHARDS {
+        until_async("the transfer of leadership", async || {
+            let client = scene.client(member);
+            client
+                .ask(move |engine| async move { engine.hand_over(Some(shard), Some(name(member))).await })
+                .await;
+            leader(&[client], Some(shard as usize)).await
+        })
+        .await;
+    }
+}
+
+/// Member 1 leads when the calm point arrives.
+async fn recover_on_the_majority(leader_at_rejoin: u64) {
+    let mut scene = Scene::open(3).await;
+    scene.story.isolate(3).await;
+    scene.write(3, &["calm", "firing"], CRITICAL).await;
+    scene.wait_for(&["calm", "firing"], CRITICAL).await;
+
+    lead_all_shards(&scene, 1).await;
+    scene.write(1, &["calm"], OK).await;
+    lead_all_shards(&scene, leader_at_rejoin).await;
+
+    scene.rejoin().await;
+    scene.wait_for(&["calm"], OK).await;
+    scene.settle().await;
+    assert_eq!(scene.story.receivers.changes("script", "calm"), [CRITICAL, OK]);
+    assert_eq!(scene.story.receivers.changes("script", "firing"), [CRITICAL]);
+    wait_for_value(&scene, "t", 3.0).await;
+    scene.story.close().await;
+}
+
+#[test]
+fn a_calm_point_on_the_majority_resolves_what_the_isolated_member_raised() {
+    super::scene(async || recover_on_the_majority(1).await);
+}
+
+#[test]
+fn a_new_leader_knows_which_backfilled_points_are_overtaken() {
+    super::scene(async || recover_on_the_majority(2).await);
+}
+
+#[test]
+fn a_backfill_does_not_reset_a_state_duration() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let script = r#"stream|from().measurement('m')|stateDuration(lambda: "v" > 10).unit(1s)
+            |eval(lambda: "state_duration").as('n')|httpOut('n')"#;
+        scene.story.define_task("duration", script).await.unwrap();
+        scene.story.prepare().await.unwrap();
+        scene.story.isolate(3).await;
+
+        // The timestamps are one second apart.
+        scene.write(3, &["a"], OK).await;
+        scene.write(1, &["a"], WARNING).await;
+        scene.write(1, &["a"], WARNING).await;
+        scene.rejoin().await;
+        wait_for_value(&scene, "t", 3.0).await;
+
+        scene.write(1, &["a"], WARNING).await;
+        wait_for_value(&scene, "duration", 2.0).await;
+        wait_for_value(&scene, "t", 4.0).await;
+        scene.story.close().await;
+    });
+}

@@ -1,0 +1,180 @@
+//! Decides which nodes get backfilled points. They count in windows and sums, but must neither bring back an old level nor
+//! make a silent host look alive.
+
+use crate::graph::Graph;
+use crate::node::{TimeOrder, Timeliness};
+
+/// What a node gets of its input.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Admission {
+    Points,
+    /// A deadman learns of the groups, but counts no traffic.
+    Groups,
+    Nothing,
+}
+
+/// The admission of each node of a task. It is empty for live points, which all nodes get.
+#[derive(Default)]
+pub(super) struct Admissions(Vec<Admission>);
+
+impl Admissions {
+    pub fn new(graph: &Graph, timeliness: Timeliness) -> Admissions {
+        let mut admissions = match timeliness {
+            Timeliness::Live => return Admissions::default(),
+            Timeliness::Backfilled => vec![Admission::Points; graph.nodes.len()],
+            Timeliness::Overtaken => admit_overtaken(graph),
+        };
+        for (node, _) in graph.deadmen() {
+            admissions[node] = Admission::Groups;
+        }
+        Admissions(admissions)
+    }
+
+    pub fn of(&self, node: usize) -> Admission {
+        self.0.get(node).copied().unwrap_or(Admission::Points)
+    }
+}
+
+fn admit_overtaken(graph: &Graph) -> Vec<Admission> {
+    let orders: Vec<TimeOrder> = graph.nodes.iter().map(|node| node.definition.time_order()).collect();
+
+    // From the sinks upwards: the nodes whose input reaches one that requires order.
+    let mut needs_order = vec![false; orders.len()];
+    for (at, node) in graph.nodes.iter().enumerate().rev() {
+        match orders[at] {
+            TimeOrder::Required => needs_order[at] = true,
+            TimeOrder::Restored => needs_order[at] = false,
+            TimeOrder::Irrelevant | TimeOrder::Deferred => {}
+        }
+        for &parent in &node.parents {
+            needs_order[parent] |= needs_order[at];
+        }
+    }
+
+    // From the source downwards: old points stop at the first of those nodes that would keep something of them.
+    let mut admissions = vec![Admission::Points; orders.len()];
+    let mut emits_old = vec![false; orders.len()];
+    for (at, node) in graph.nodes.iter().enumerate() {
+        let gets_old = at == 0 || node.parents.iter().any(|&parent| emits_old[parent]);
+        if !gets_old {
+            continue;
+        }
+
+        if needs_order[at] && orders[at] != TimeOrder::Irrelevant {
+            admissions[at] = Admission::Nothing;
+        } else {
+            emits_old[at] = orders[at] != TimeOrder::Restored;
+        }
+    }
+    admissions
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Shard;
+    use crate::fixture::task;
+    use crate::node::Effects;
+    use crate::node::Timeliness::{self, Backfilled, Live, Overtaken};
+    use model::{Column, Entry, Identity, Origin, Series, SourceRun, TagSet};
+    use std::sync::Arc;
+
+    const SECOND: i64 = 1_000_000_000;
+
+    /// An alert whose messages are the values that reach it.
+    const REPORT: &str = r#"|alert().crit(lambda: TRUE).message('{{ index .Fields "v" }}').topic('t')"#;
+
+    /// Runs points of one series, each with its second and its value, ten seconds of the clock apart. Returns the messages.
+    fn run(nodes: &str, points: &[(Timeliness, i64, f64)]) -> Vec<String> {
+        let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
+        let mut effects = Effects::default();
+        shard.reload(
+            (0, 0),
+            task(&format!("stream{nodes}")),
+            Vec::new().into(),
+            Default::default(),
+            &mut effects,
+        );
+
+        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        let new_series = vec![Series { origin: origin.clone(), tags: TagSet::new([("host", "a")]) }];
+        shard.apply(0, Entry { new_series, ..Entry::default() }, &mut effects);
+        shard.tick(1, 0, None, &mut effects);
+
+        for (step, &(timeliness, second, value)) in (1..).zip(points) {
+            let clock = step as i64 * 10 * SECOND;
+            let run = SourceRun {
+                origin: origin.clone(),
+                times: vec![second * SECOND],
+                series: vec![0],
+                ordinals: vec![0],
+                fields: vec![("v".into(), Column::from(vec![value]))],
+            };
+            let entry = Entry { clock, runs: vec![run], ..Entry::default() };
+            let mut identity = Identity { shard: 0, index: step * 2, sequence: 0 };
+            shard.apply_part(&mut identity, entry, timeliness, &mut effects);
+            shard.tick(step * 2 + 1, clock, None, &mut effects);
+        }
+        effects.events.iter().map(|event| event.state.message.to_string()).collect()
+    }
+
+    #[test]
+    fn overtaken_points_count_in_sums_but_change_no_state_that_follows_time() {
+        let points = [(Live, 10, 5.0), (Overtaken, 5, 1.0), (Backfilled, 11, 7.0)];
+        let cases: [(&str, &[&str]); 8] = [
+            ("", &["5", "7"]),
+            ("|eval(lambda: count()).as('v')", &["1", "3"]),
+            ("|cumulativeSum('v').as('v')", &["5", "13"]),
+            ("|stateCount(lambda: \"v\" > 2).as('v')", &["1", "2"]),
+            ("|derivative('v')", &["2"]),
+            ("|difference('v').as('v')", &["2"]),
+            ("|max('v').as('v')", &["5"]),
+            ("|window().periodCount(2).everyCount(1)|sum('v').as('v')", &["5", "12"]),
+        ];
+        for (nodes, expected) in cases {
+            assert_eq!(run(&format!("|from(){nodes}{REPORT}"), &points), expected, "{nodes}");
+        }
+    }
+
+    #[test]
+    fn an_overtaken_point_counts_only_in_the_windows_that_cover_its_time() {
+        let points = [
+            (Live, 25, 1.0),
+            (Overtaken, 5, 100.0),
+            (Overtaken, 15, 20.0),
+            (Overtaken, 21, 4.0),
+            (Live, 30, 2.0),
+            (Live, 40, 0.0),
+        ];
+        let cases = [
+            (".period(10s)", ["5", "2"]),
+            (".period(10s)|where(lambda: TRUE)", ["5", "2"]),
+            (".period(20s)", ["25", "7"]),
+        ];
+        for (window, expected) in cases {
+            let nodes = format!("|from()|window().every(10s).align(){window}|sum('v').as('v'){REPORT}");
+            assert_eq!(run(&nodes, &points), expected, "{window}");
+        }
+    }
+
+    #[test]
+    fn a_window_that_an_overtaken_point_completes_reaches_its_alert() {
+        let nodes = format!(
+            "|from()|where(lambda: \"v\" > 0)|window().period(10s).every(10s)|sum('v').as('v'){REPORT}"
+        );
+        assert_eq!(run(&nodes, &[(Live, 0, 3.0), (Live, 20, 0.0), (Overtaken, 15, 1.0)]), ["3"]);
+    }
+
+    #[test]
+    fn a_deadman_learns_of_backfilled_groups_but_counts_no_traffic() {
+        let deadman = "|deadman(0.0, 10s).message('{{ .Group }}').topic('t')";
+        let points = |timeliness| [(timeliness, 1, 0.0), (timeliness, 2, 0.0)];
+        for (nodes, group) in [
+            (format!("|from().groupBy('host'){deadman}"), "host=a"),
+            (format!("{deadman}\nstream|from()|httpOut('all')"), "nil"),
+        ] {
+            assert!(run(&nodes, &points(Live)).is_empty());
+            assert_eq!(run(&nodes, &points(Backfilled)), [group]);
+            assert_eq!(run(&nodes, &points(Overtaken)), [group]);
+        }
+    }
+}
