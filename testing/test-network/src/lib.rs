@@ -127,6 +127,13 @@ impl Net {
         state.members.contains_key(&to) && !state.cut.contains(&(from, to))
     }
 
+    /// Returns true if the machine of `to` is reachable, but the member is not running.
+    pub fn refuses(&self, from: MemberId, to: MemberId) -> bool {
+        let state = self.inner.state.lock();
+        let is_cut = state.cut.contains(&(from, to)) || state.cut.contains(&(to, from));
+        !is_cut && !state.members.contains_key(&to)
+    }
+
     /// The number of requests, responses and frames so far, and their bytes.
     pub fn traffic(&self) -> (u64, u64) {
         self.inner.state.lock().traffic

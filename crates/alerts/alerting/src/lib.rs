@@ -28,6 +28,7 @@ mod state;
 pub mod subscription;
 mod topic;
 mod topics;
+pub mod view;
 
 pub use apply::{
     ACKS_MAX, ApplyContext, Decision, Disposition, Orphan, QueueChanges, TaskChange, TopicDecision, Trial,

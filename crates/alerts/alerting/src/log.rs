@@ -99,7 +99,7 @@ pub struct LastDelivery {
     pub index: u64,
     pub member: u64,
     pub isolated: bool,
-    /// A digest of all notifications so far. Two sides of a partition that have the same one have sent the same sequence.
+    /// A digest of all notifications so far, from which new idempotency keys derive.
     pub history: u64,
 }
 

@@ -9,6 +9,9 @@ use routing::Severities;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+/// The topic of the alerts that Farad raises about itself.
+pub const BUILT_IN: &str = "farad";
+
 /// What raises alerts: an alert node, an `aggregate`, another program or Farad itself. Its alerts share it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
@@ -147,6 +150,11 @@ impl Source {
     /// Whether another program sends its alerts through the Alertmanager API.
     pub fn is_received(&self) -> bool {
         self.task.is_empty() && *self.topic == *RECEIVED
+    }
+
+    /// Whether Farad raises its alerts about itself.
+    pub(crate) fn is_built_in(&self) -> bool {
+        self.task.is_empty() && self.via.is_empty() && *self.topic == *BUILT_IN
     }
 
     fn annotations(&self, event: &Event) -> TagSet {

@@ -7,8 +7,7 @@ use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The topic of the alerts that Farad raises about itself.
-pub const BUILT_IN: &str = "farad";
+pub use crate::record::BUILT_IN;
 
 /// The cluster ends the rejoin of a member that is down once it has made no progress for so long.
 pub const REJOIN_MAX: Time = 600 * 1_000_000_000;
@@ -55,6 +54,15 @@ pub struct UnconfirmedAlert {
     pub began: Option<(Time, Time)>,
     /// The reported level, if it is acknowledged.
     pub acknowledged: Option<Level>,
+}
+
+/// How a merge finds out whether a receiver that both sides have notified needs a correction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    /// By the states that they have sent last.
+    LastState,
+    /// By the digests of all their notifications, in cluster version 4.
+    History,
 }
 
 /// A fact of an isolated member.

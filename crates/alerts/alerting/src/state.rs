@@ -12,6 +12,7 @@ use crate::rejoin::{MemberMode, Rejoins};
 use crate::resets::PendingResets;
 use crate::scripts::Scripts;
 use crate::subscription::{Subscription, Tree};
+use crate::view::{Observations, PartialView};
 use crate::{Alert, AlertKey, Hold, HoldScope, Topics, invariants};
 use alert_types::notification::Urgency;
 use alert_types::{Delivery, EventKey, Handler, History, Labels, Role};
@@ -37,6 +38,9 @@ pub struct Alerting {
     pub deadlines: Deadlines,
     pub scripts: Scripts,
     pub rejoins: Rejoins,
+    /// Set while this isolated member is not known to get all points of its series.
+    pub partial_view: Option<PartialView>,
+    pub(crate) observations: Observations,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,

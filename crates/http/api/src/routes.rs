@@ -225,7 +225,7 @@ fn api_routes() -> Vec<Route> {
         api(Method::POST, "/api/v1/prom/write", inputs::prometheus, "Receive points by Prometheus remote write").query("db rp").takes_other(PROTOBUF).done(),
         api(Method::POST, "/v1/metrics", inputs::otlp, "Receive OpenTelemetry metrics").query("db rp").takes::<Object>().gives::<Object>(),
         api(Method::GET, "/health", admin::health, "Check the server's health").gives::<Health>().status::<Health>(503),
-        api(Method::GET, "/ready", admin::ready, "Check that the member has its replicas and has caught up").gives::<Health>().status::<Health>(503),
+        api(Method::GET, "/ready", admin::ready, "Check that the member has its replicas and has caught up").query("quorum").gives::<Health>().status::<Health>(503),
         api(Method::GET, "/metrics", metrics::show, "Show metrics in the Prometheus format").gives_other(TEXT),
     ]
 }

@@ -3,7 +3,7 @@
 use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
 use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
 use alerting::record::SelectedAlert;
-use alerting::rejoin::REJOIN_MAX;
+use alerting::rejoin::{Comparison, REJOIN_MAX};
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
 use alerting::{Alerting, ApplyContext, Changes, Order, QueueChanges, Topic, Trial};
@@ -92,7 +92,13 @@ impl Catalog {
             Command::GiveUp { id, reason, error } => {
                 return dropped(state.drop_delivery(*id, *reason, Some(error)));
             }
-            Command::MergeReports { member, fork, reports } => state.merge(*member, *fork, reports),
+            Command::MergeReports { member, fork, reports } => {
+                state.merge(*member, *fork, reports, Comparison::History)
+            }
+            Command::MergeIsolation { member, fork, reports } => {
+                state.merge(*member, *fork, reports, Comparison::LastState)
+            }
+            Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 
             Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,
             Command::PutZonedSilence { silence, zone, now } => {

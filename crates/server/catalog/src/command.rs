@@ -507,6 +507,17 @@ pub enum Command {
         shown: Vec<(Name, EventState)>,
         now: Time,
     },
+    /// Replaces [`Command::MergeReports`] from cluster version 5.
+    MergeIsolation {
+        member: MemberId,
+        fork: u64,
+        reports: Vec<Report>,
+    },
+    /// Takes over alerts of a rejoining member, each with its topic. Needs cluster version 5.
+    AdoptAlerts {
+        fork: u64,
+        alerts: Vec<(Name, alerting::Alert)>,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -574,6 +585,8 @@ impl Command {
                     | GiveUp { .. }
                     | Merge { .. }
                     | MergeReports { .. }
+                    | MergeIsolation { .. }
+                    | AdoptAlerts { .. }
                     | RecordPlans { .. }
             )
     }

@@ -40,6 +40,9 @@ pub trait Network: Send + Sync + fmt::Debug {
     /// Forgets failed attempts to reach a member that is back.
     fn retry_now(&self, member: MemberId);
 
+    /// True if the machine of a member has just refused a connection: it is reachable, but the member is not running.
+    fn is_refusing(&self, member: MemberId) -> bool;
+
     /// Returns all other members that gossip has discovered, ordered by id.
     fn seen(&self) -> Vec<DiscoveredMember>;
 
@@ -126,6 +129,10 @@ impl Network for Sockets {
 
     fn retry_now(&self, member: MemberId) {
         self.link.retry_now(member);
+    }
+
+    fn is_refusing(&self, member: MemberId) -> bool {
+        self.link.is_refusing(member)
     }
 
     fn seen(&self) -> Vec<DiscoveredMember> {

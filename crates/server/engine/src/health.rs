@@ -21,6 +21,11 @@ impl Engine {
             health
                 .warnings
                 .push("this member is isolated: it alerts on the points that it receives itself".to_owned());
+            if self.has_partial_view() {
+                health.warnings.push(
+                    "it has a partial view, so it only opens incidents and raises their levels".to_owned(),
+                );
+            }
         }
 
         health.warnings.extend(self.host.cardinality.refusal("this server").map(|problem| problem.what));
@@ -28,6 +33,11 @@ impl Engine {
             health.warnings.push(format!("{}; {}", problem.what, problem.advice));
         }
         health
+    }
+
+    /// Whether this member is isolated, and not known to get all points of the series that write to it.
+    pub fn has_partial_view(&self) -> bool {
+        self.isolated_engine().is_some_and(|isolated| isolated.catalog().alerting().partial_view.is_some())
     }
 
     /// Whether other members do this member's work, because it is stalled. An isolated member works on its own.

@@ -3,9 +3,11 @@
 //! cluster's shards ([`rejoin`]) and its other state is dropped (`docs/internals/consensus.md`). An operator can instead
 //! bootstrap a new cluster from it ([`recover`]).
 
+mod adoption;
 pub(crate) mod on_call;
 mod recover;
 mod rejoin;
+mod view;
 
 use crate::engine::Engine;
 use limits::{Failure, transient};
@@ -236,6 +238,7 @@ impl Engine {
     async fn open_isolated(&self, settings: &IsolationOptions, quiet: bool) -> Result<Arc<Engine>, Failure> {
         let settings = settings.clone();
         let host = self.host.clone();
+        let cluster = self.membership.clone();
         let dir = self.data_dir.isolation_dir();
         let lost = self.membership.lost().unwrap_or_default();
 
@@ -258,7 +261,11 @@ impl Engine {
                 options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));
             options.past_log_bytes_max = 0;
             options.provisional = Some(ProvisionalOptions { log_bytes_max, quiet });
-            Engine::open(options, data_dir).map_err(Failure::transient)
+            let isolated = Engine::open(options, data_dir).map_err(Failure::transient)?;
+
+            view::start(&isolated, cluster)?;
+            isolated.host.replicated.set_delivering(!quiet);
+            Ok(isolated)
         });
         opening.await.map_err(Failure::permanent)?
     }

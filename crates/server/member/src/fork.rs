@@ -2,6 +2,7 @@
 //! log of each local shard.
 
 use crate::catalog_store::{changes, load_catalog};
+use crate::coverage::Baseline;
 use crate::error::Error;
 use crate::host::Host;
 use crate::replica::Replica;
@@ -34,6 +35,9 @@ const BEGIN: &[u8] = b"begin";
 
 /// Key of the [`RecentSeries`]. A copy that an earlier release has made lacks it.
 const SERIES: &[u8] = b"series";
+
+/// Key of the [`Baseline`]. A copy that an earlier release has made lacks it.
+const BASELINE: &[u8] = b"baseline";
 
 /// See [`Isolation::series`].
 pub(crate) type RecentSeries = Vec<(TagSet, i64)>;
@@ -142,6 +146,8 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     );
 
     batch.put(Family::Raft, SERIES, crate::wire::encode(&recent_series(host, lost)));
+    let baseline = Baseline::read(&host.recovery.log, host.options.shards);
+    batch.put(Family::Raft, BASELINE, crate::wire::encode(&baseline));
     state.write(&batch, true)?;
 
     // The merge reports them, in order with later deliveries.
@@ -174,6 +180,11 @@ pub(crate) fn isolation(state: &State) -> Result<Isolation, Failure> {
     let series = state.get(Family::Raft, SERIES).map_err(Failure::transient)?;
     let series: Option<RecentSeries> = series.map(|bytes| crate::wire::decode(&bytes)).transpose()?;
     Ok(Isolation { first: Begin::load(state)?.first, series: series.unwrap_or_default() })
+}
+
+pub fn baseline(state: &State) -> Result<Baseline, Failure> {
+    let bytes = state.get(Family::Raft, BASELINE).map_err(Failure::transient)?;
+    bytes.map_or(Ok(Baseline::default()), |bytes| crate::wire::decode(&bytes))
 }
 
 /// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.

@@ -86,4 +86,5 @@ fn stored(samples: &mut Samples) {
     samples.constants("isolation key", "server/member/src/fork.rs");
     message::<crate::fork::Begin>(samples, "start of isolation");
     message::<crate::fork::RecentSeries>(samples, "series before the isolation");
+    message::<crate::coverage::Baseline>(samples, "cadences before the isolation");
 }

@@ -12,6 +12,7 @@ pub mod charts;
 pub mod clustered;
 mod commits;
 pub mod configuration;
+pub mod coverage;
 pub mod error;
 pub mod forget;
 pub mod fork;

@@ -135,6 +135,11 @@ pub trait Membership: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// True if the machines of all other members refuse connections, so that no other member is running.
+    fn is_last_running(&self) -> bool {
+        true
+    }
+
     /// Time since quorum was lost. `None` while there is one.
     fn lost(&self) -> Option<Duration> {
         None

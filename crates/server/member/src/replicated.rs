@@ -8,6 +8,7 @@ use crate::timers::{self, Timers};
 use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
+use alerting::view::PartialView;
 use catalog::received::RECEIVED;
 use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
@@ -123,7 +124,9 @@ impl ReplicatedState {
     ) -> Vec<Result<AppliedCommand, Failure>> {
         let mut follow_ups = FollowUps::default();
         let mut responses = Vec::with_capacity(commands.len());
-        let is_merge = |command: &Command| matches!(command, Command::MergeReports { .. });
+        let is_merge = |command: &Command| {
+            matches!(command, Command::MergeReports { .. } | Command::MergeIsolation { .. })
+        };
         let has_merge = commands.iter().any(|(_, command)| is_merge(command));
         let unrecorded = if has_merge { self.deliverer.in_flight_or_unreported() } else { Vec::new() };
 
@@ -266,19 +269,50 @@ impl ReplicatedState {
 
         let since = self.expires_since.lock().unwrap_or_else(Instant::now);
         *self.expires_since.lock() = self.owns(&catalog, Duty::Topic(RECEIVED)).then_some(since);
-        let (mine, others): (Vec<_>, Vec<_>) =
-            catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
+        self.sync_queues();
+
+        self.timers_changed.notify_one();
+        self.flux_changed.notify_one();
+        self.members_changed.send_replace(());
+    }
+
+    /// Sets how much this isolated member sees. `None` is a full view.
+    pub fn set_partial_view(&self, view: Option<PartialView>) {
+        let _guard = self.owning.lock();
+        self.catalog.write().alerting_mut().partial_view = view;
+        self.notifier.reassign(&self.catalog.read_recursive(), self.is_delivering());
+        self.sync_queues();
+    }
+
+    /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
+    pub fn follow_observations(&self, gets_points: bool) {
+        let mut catalog = self.catalog.write();
+        catalog.alerting_mut().age_observations(self.notifier.clock.wall(), gets_points);
+        self.notifier.collect(&mut catalog);
+        drop(catalog);
+
+        let _guard = self.owning.lock();
+        self.notifier.follow(&self.catalog.read_recursive());
+        self.sync_queues();
+    }
+
+    /// The caller holds `owning`.
+    fn sync_queues(&self) {
+        let catalog = self.catalog.read_recursive();
+        let selection = catalog.alerting().select_queued(self.notifier.clock.wall());
+        let (mine, others): (Vec<_>, Vec<_>) = catalog.deliveries().partition(|delivery| {
+            self.owns(&catalog, Duty::Topic(&delivery.topic))
+                && selection.as_ref().is_none_or(|selection| selection.sendable.contains(&delivery.id))
+        });
+        drop(catalog);
+
         self.deliverer
             .cancel(others.iter().map(|delivery| (&delivery.topic, &delivery.handler.id, delivery.id)));
 
         for delivery in mine {
             self.deliverer.submit(frozen::with_group(delivery));
         }
-
-        self.timers_changed.notify_one();
-        self.flux_changed.notify_one();
-        self.members_changed.send_replace(());
     }
 
     /// Finds the due timers that this member owns.
@@ -404,7 +438,13 @@ impl ReplicatedState {
             return;
         }
 
+        let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
+        if catalog.alerting().partial_view.is_some() {
+            // `follow_observations` selects among them.
+            return;
+        }
+
         // A later command of the same batch may have withdrawn it.
         deliveries.retain(|delivery| {
             self.owns(&catalog, Duty::Topic(&delivery.topic))

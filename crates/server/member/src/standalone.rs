@@ -363,7 +363,8 @@ impl Membership for Standalone {
             futures::executor::block_on(raised).map_err(Error::cluster)?;
         }
 
-        host.replicated.set_delivering(!host.options.is_quiet());
+        // An isolated member first determines its view.
+        host.replicated.set_delivering(host.options.provisional.is_none());
         host.update_runs();
         let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica, true));
         for led in futures::executor::block_on(join_all(led)) {

@@ -14,6 +14,7 @@ pub mod counter;
 pub mod dimensions;
 pub mod edge;
 pub mod endpoint;
+pub mod evidence;
 #[cfg(test)]
 mod fixture;
 mod fusion;

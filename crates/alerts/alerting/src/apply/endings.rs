@@ -129,7 +129,7 @@ impl Alerting {
     }
 
     /// The topics that the alerts of a topic are published or escalated to, directly or not.
-    pub(super) fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
+    pub(crate) fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
         let mut found = BTreeSet::new();
         let mut waiting = vec![topic];
         while let Some(from) = waiting.pop() {

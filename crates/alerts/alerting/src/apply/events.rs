@@ -137,6 +137,7 @@ impl Alerting {
                 self.align_topics(event);
                 self.identify_import(event);
                 self.confirm_in_isolation(event);
+                self.observe(event, self.clock);
                 return (Disposition::NoAlert, Vec::new());
             }
         };
@@ -145,6 +146,7 @@ impl Alerting {
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, reason, &topics);
         self.enqueue(event, publication.deliveries);
+        self.observe(event, self.clock);
 
         for decision in topics.iter() {
             self.bound_recovered(&decision.topic);

@@ -59,6 +59,7 @@ impl Alerting {
                     self.put_alert(&topic, renewed);
                 }
                 self.confirm_in_isolation(event);
+                self.observe(event, context.now);
             }
 
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));

@@ -2,10 +2,10 @@
 //! points. Until those are processed, the merged alerts are unconfirmed.
 
 use super::{ApplyContext, QueueChanges};
-use crate::log::{GroupKey, KnownLevel, LastDelivery, LogEntry, digest};
+use crate::log::{GroupKey, KnownLevel, LastDelivery, ListedAlert, LogEntry, digest};
 use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
-use crate::rejoin::{BUILT_IN, Report};
+use crate::rejoin::{BUILT_IN, Comparison, Report};
 use crate::resets::Reset;
 use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::{Delivery, EventKey, Handler, Role};
@@ -87,7 +87,8 @@ impl Alerting {
 
         let firing =
             self.topics.iter().flat_map(|(name, topic)| topic.firing().map(move |(_, alert)| (name, alert)));
-        let own = firing.filter(|(_, alert)| is_built_in(alert) && alert.state.id.starts_with(ISOLATED));
+        let own =
+            firing.filter(|(_, alert)| alert.source.is_built_in() && alert.state.id.starts_with(ISOLATED));
         for (topic, ended) in own.map(|(name, alert)| (name.clone(), alert.retracted())).collect::<Vec<_>>() {
             self.adopt(&topic, ended);
         }
@@ -105,7 +106,8 @@ impl Alerting {
             for (id, alert) in topic.ids().zip(topic.latest()) {
                 let keys = self.log.keys(name, id).into_iter().filter(|key| is_new(self.log.get(key)));
                 let entries: Vec<_> = keys.map(|key| (key.clone(), self.log.get(&key).clone())).collect();
-                if alert.revision > index || !entries.is_empty() {
+                let is_distorted = self.partial_view.as_ref().is_some_and(|view| view.distorts(alert));
+                if (alert.revision > index && !is_distorted) || !entries.is_empty() {
                     let deadline = self.deadlines.get(id).filter(|_| **name == *RECEIVED);
                     let alert = Box::new(Alert { sample: None, ..alert.clone() });
                     reports.push(Report::Alert { topic: name.clone(), alert, deadline, entries });
@@ -119,7 +121,7 @@ impl Alerting {
     }
 
     /// `fork` is the last command that both the member and the cluster had applied before the isolation.
-    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report]) {
+    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report], comparison: Comparison) {
         self.rejoins.set_deadline(member, None);
         // A member that has missed the end of the trial has sent nothing.
         let has_sent = !self.trial.has_withheld(fork);
@@ -136,13 +138,13 @@ impl Alerting {
                     }
                     for (key, entry) in entries {
                         if let Some(sent) = sent(entry) {
-                            self.merge_handler(key, alert, entry, sent, fork);
+                            self.merge_handler(key, alert, entry, sent, fork, comparison);
                         }
                     }
                 }
                 Report::Group(key, entry) => {
                     if let Some(sent) = sent(entry) {
-                        self.merge_group(key, entry, sent, fork);
+                        self.merge_group(key, entry, sent, fork, comparison);
                     }
                 }
             }
@@ -160,24 +162,16 @@ impl Alerting {
             unconfirmed.acknowledged = alert.ack.as_ref().map(|ack| ack.level);
         }
 
-        let is_derived =
-            (alert.source.task.is_empty() || alert.origin == Origin::Escalated) && !is_built_in(alert);
-        let is_later = self.topics.latest(topic, &id).is_none_or(|ours| ours.state.time < alert.state.time);
+        let is_derived = (alert.source.task.is_empty() || alert.origin == Origin::Escalated)
+            && !alert.source.is_built_in();
         let is_deadman = !is_derived && *alert.source.measurement == *COUNTS;
-        let is_adopted = (is_derived || is_deadman) && is_later && alert.revision > fork;
+        let is_adopted = (is_derived || is_deadman) && self.is_later(topic, alert) && alert.revision > fork;
         if is_adopted && is_deadman {
             self.reset_node(topic, &id, alert);
         }
 
         if is_adopted {
-            let since = alert.phase.since.min(self.clock);
-            let phase =
-                Phase { since, first_since: alert.phase.first_since.min(since), ..alert.phase.clone() };
-            let mut adopted = Alert { phase, ack: None, ..alert.clone() };
-            if let Some(ours) = self.topics.latest(topic, &id) {
-                adopted.succeed(ours);
-            }
-            self.adopt(topic, adopted);
+            self.adopt_reported(topic, alert);
         }
 
         // Each side has escalated only what it saw.
@@ -192,6 +186,33 @@ impl Alerting {
             });
         }
         is_adopted
+    }
+
+    /// Takes over states that the backfill has not reproduced, unless the cluster has later ones. Their nodes continue from
+    /// them, so that the next evaluation confirms or resolves them.
+    pub fn adopt_unreproduced(&mut self, fork: u64, alerts: &[(Name, Alert)]) {
+        for (topic, alert) in alerts {
+            let topic = self.scripts.renames.present_name(topic, fork);
+            let id = self.topics.shared_id(&topic, &alert.state.id);
+            if self.is_later(&topic, alert) && self.topics.level(&topic, &id) != alert.level() {
+                self.reset_node(&topic, &id, alert);
+                self.adopt_reported(&topic, alert);
+            }
+        }
+    }
+
+    fn is_later(&self, topic: &str, reported: &Alert) -> bool {
+        self.topics.latest(topic, &reported.state.id).is_none_or(|ours| ours.state.time < reported.state.time)
+    }
+
+    fn adopt_reported(&mut self, topic: &Name, alert: &Alert) {
+        let since = alert.phase.since.min(self.clock);
+        let phase = Phase { since, first_since: alert.phase.first_since.min(since), ..alert.phase.clone() };
+        let mut adopted = Alert { phase, ack: None, ..alert.clone() };
+        if let Some(ours) = self.topics.latest(topic, &alert.state.id) {
+            adopted.succeed(ours);
+        }
+        self.adopt(topic, adopted);
     }
 
     /// Has an alert node continue from a state that is about to be adopted.
@@ -236,14 +257,21 @@ impl Alerting {
         reported: &LogEntry,
         theirs: LastDelivery,
         fork: u64,
+        comparison: Comparison,
     ) {
         let Some(subscription) = self.subscription(key.receiver) else { return };
         let concurrent = self.concurrent(key, &theirs, fork);
 
-        // A receiver that deduplicates may have dropped the last notification of either side, if the sides have sent different
-        // sequences or events went back in time. Each side has also grouped only the alerts that it saw.
-        let is_uncertain = concurrent
-            .is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history))
+        let sides_differ = concurrent.is_some_and(|ours| match comparison {
+            // A receiver that deduplicates drops the second copy of a recovery, even if a page has arrived in between.
+            Comparison::LastState => {
+                ours.level != theirs.level || (ours.level == Level::Ok && ours.time == theirs.time)
+            }
+            Comparison::History => (ours.level, ours.history) != (theirs.level, theirs.history),
+        });
+
+        // If events went back in time, a key may have been used twice. Each side has grouped only the alerts that it saw.
+        let is_uncertain = sides_differ
             || theirs.time > alert.state.time
             || reported.doubts > 0
             || is_grouping(subscription.handler)
@@ -275,7 +303,14 @@ impl Alerting {
         });
     }
 
-    fn merge_group(&mut self, key: &GroupKey, reported: &LogEntry, theirs: LastDelivery, fork: u64) {
+    fn merge_group(
+        &mut self,
+        key: &GroupKey,
+        reported: &LogEntry,
+        theirs: LastDelivery,
+        fork: u64,
+        comparison: Comparison,
+    ) {
         let Some(mut listing) =
             reported.listing.clone().filter(|_| self.subscription(key.receiver).is_some())
         else {
@@ -285,7 +320,12 @@ impl Alerting {
         let concurrent = self.concurrent(key, &theirs, fork);
         let mut ours = self.log.get(key).listed().to_vec();
         listing.incident.merge(self.log.get(key).incident());
-        if concurrent.is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history)) {
+        let sides_differ = concurrent.is_some_and(|sent| match comparison {
+            Comparison::LastState => shown(&ours) != shown(&listing.alerts),
+            Comparison::History => (sent.level, sent.history) != (theirs.level, theirs.history),
+        });
+
+        if sides_differ {
             listing.include(ours);
             listing.doubt();
         } else {
@@ -402,8 +442,9 @@ impl Alerting {
     }
 }
 
-fn is_built_in(alert: &Alert) -> bool {
-    alert.source.task.is_empty() && alert.source.via.is_empty() && *alert.source.topic == *BUILT_IN
+/// The alerts of a listing, and whether the receiver has each as firing.
+fn shown(alerts: &[(u64, ListedAlert)]) -> Vec<(u64, bool)> {
+    alerts.iter().map(|(fingerprint, listed)| (*fingerprint, listed.is_confirmed)).collect()
 }
 
 fn is_grouping(handler: &Handler) -> bool {

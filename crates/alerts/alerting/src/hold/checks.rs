@@ -87,10 +87,11 @@ impl Alerting {
         (!names.is_empty()).then_some(Hold::Muted(names))
     }
 
-    /// The hold on the recovery of an alert that has left a routed group: a backfill may show that it still fires.
+    /// The hold on the recovery of an alert that has left a routed group: points that this member lacks may show that it still fires.
     /// It takes a key, because the alert may have no record.
     pub(crate) fn recovery_hold(&self, key: &AlertKey) -> Option<Hold> {
-        self.awaits_backfill(&key.topic, &key.id).then_some(Hold::Unconfirmed)
+        let lacks_points = self.partial_view.is_some() || self.awaits_backfill(&key.topic, &key.id);
+        lacks_points.then_some(Hold::Unconfirmed)
     }
 
     /// The silence that covers an alert, even if another hold comes first.
@@ -182,7 +183,7 @@ impl HoldCheck<'_> {
         (lacks_state || lacks_acknowledgement).then_some(Hold::Unconfirmed)
     }
 
-    /// The alert's source has not reported to this isolated member, which would therefore miss its recovery.
+    /// The alert's source does not send all its reports to this isolated member, which could therefore miss its recovery.
     fn unreported_in_isolation(&self) -> Option<Hold> {
         let MemberMode::Isolated { fork } = self.state.mode() else { return None };
 
@@ -191,7 +192,7 @@ impl HoldCheck<'_> {
         let original = self.state.topics.alert(&source.topic, &self.alert.state.id, &source.task);
         let is_reported =
             self.alert.revision > fork || original.is_some_and(|original| original.revision > fork);
-        (!is_reported).then_some(Hold::Unconfirmed)
+        (!is_reported || self.state.partial_view.is_some()).then_some(Hold::Unconfirmed)
     }
 
     /// The alert's topic and ID. `None` if no alert is unconfirmed, which saves the usual case from allocating them.

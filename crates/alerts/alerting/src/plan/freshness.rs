@@ -34,8 +34,9 @@ fn is_due_by_timer(state: &Alerting, plan: &Plan, context: Context<'_>) -> bool 
     }
 
     // To an isolated member, the end of a hold is no evidence that the alert still fires.
+    // With a partial view, every notification needs such evidence anyway.
     let follows_hold = plan.reason == Reason::Firing && context.released.is_some();
-    plan.reason.is_timer() || (follows_hold && state.mode().is_isolated())
+    plan.reason.is_timer() || (follows_hold && state.mode().is_isolated() && state.partial_view.is_none())
 }
 
 /// The unheld alerts of a group, with each summary replaced by the alerts that it stands for.

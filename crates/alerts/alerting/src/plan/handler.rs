@@ -75,6 +75,12 @@ impl Case<'_> {
             return self.skip(Reason::Unwanted);
         }
 
+        let topic = self.subscription.topic;
+        if let Some(hold) = self.state.view_hold(HoldScope::HandlerPlan, topic, alert, has, self.context.now)
+        {
+            return Plan::held(hold);
+        }
+
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
         if matches!(handler.role, Role::Aggregate(_)) {
             return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);

@@ -1,11 +1,11 @@
 //! The plan for an `aggregate` handler. Its groups share one timer, which belongs to the alert of the oldest queued event.
 
 use super::{Action, Context, Plan, Reason};
-use crate::Alerting;
 use crate::log::GroupKey;
 use crate::outbox::SUMMARY_BYTES_MAX;
 use crate::results::Outcome;
 use crate::subscription::Subscription;
+use crate::{Alerting, Hold};
 use alert_types::Role;
 use model::Time;
 
@@ -17,6 +17,12 @@ pub(super) fn plan(
 ) -> Option<Plan> {
     let lane = (subscription.topic.clone(), subscription.handler.spec.id.clone());
     let first = state.outbox.window_head(&lane).filter(|first| *first.event.state.id == *key.group)?;
+
+    let mut events = state.outbox.windows.get(&lane)?.iter().filter_map(|(_, id)| state.outbox.delivery(*id));
+    if !events.any(|event| state.may_send_event(&event, context.now)) {
+        return Some(Plan::held(Hold::Unconfirmed));
+    }
+
     let due = match &subscription.handler.role {
         Role::Aggregate(role) if state.outbox.lanes.get(&lane)?.bytes <= SUMMARY_BYTES_MAX => {
             let last = if role.wait.is_some() { state.outbox.closed.get(&lane) } else { None };

@@ -345,7 +345,7 @@ impl World {
 
         self.cluster.owner.submitted.withdrawn.extend(submitted.withdrawn);
         self.is_outage = false;
-        self.cluster.apply(Command::MergeReports { member: id, fork, reports });
+        self.cluster.apply(Command::MergeIsolation { member: id, fork, reports });
         for (host, level, time) in std::mem::take(&mut self.backlog) {
             self.cluster.point(host, level, time, now);
         }

@@ -26,8 +26,21 @@ pub async fn health(call: Call) -> Reply {
 }
 
 /// GET /ready: whether this member should get traffic, and a rollout may continue with the next one.
+///
+/// With `quorum=true`, a member without quorum is not ready, even if it continues in isolation.
 pub async fn ready(call: Call) -> Reply {
-    respond(&call, Health { failures: call.server.engine.unready(), warnings: Vec::new() })
+    let engine = &call.server.engine;
+    let mut failures = engine.unready();
+
+    if failures.is_empty() && call.param("quorum") == "true" {
+        failures = engine.health().failures;
+        // An isolated member reports its lack of quorum only as a warning.
+        if engine.is_isolated() {
+            failures.push("this member is isolated".to_owned());
+        }
+    }
+
+    respond(&call, Health { failures, warnings: Vec::new() })
 }
 
 fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {

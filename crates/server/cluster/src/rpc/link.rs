@@ -129,6 +129,11 @@ impl Link {
         }
     }
 
+    /// Whether the machine of a member has just refused a connection.
+    pub fn is_refusing(&self, member: MemberId) -> bool {
+        self.0.targets.load().get(&member).is_some_and(|target| target.is_refusing())
+    }
+
     /// Calls whichever member is at `host:port`, over a dedicated connection. Only kind
     /// [`JOIN`](crate::carrier::kind::JOIN) is accepted this way. With TLS, the certificate there must hold
     /// the host.

@@ -50,8 +50,17 @@ impl Engine {
     pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<RejoinSummary, Failure> {
         tracing::info!("quorum is restored: backfilling the points that this member accepted while isolated");
         let since = self.host.isolation.lock().as_ref().map_or(0, |view| view.since);
-        let announce = || {
-            Backfilling(shard::clock::wall() - since * 1_000_000_000).announce(&self.host, &*self.membership)
+        let fork = isolated.catalog().alerting().rejoins.fork;
+        let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
+
+        // If this member has only ever had a share of the points, the others' deadmen have not missed any host.
+        let had_full_view =
+            isolated.catalog().alerting().partial_view.as_ref().is_none_or(|view| view.since > fork);
+        let announce = || async move {
+            if had_full_view || !self.has_version_5() {
+                let gap = shard::clock::wall() - since * 1_000_000_000;
+                Backfilling(gap).announce(&self.host, &*self.membership).await;
+            }
         };
         let cluster = self.cluster().map_err(Failure::permanent)?;
 
@@ -66,9 +75,6 @@ impl Engine {
             }
         };
 
-        let fork = isolated.catalog().alerting().rejoins.fork;
-        let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
-
         // A member that has restarted does not know what became of its last attempts.
         let has_restarted = isolated.options().is_quiet();
         let in_flight = || isolated.catalog().alerting().possibly_in_flight(self.now(), |_| has_restarted);
@@ -81,6 +87,9 @@ impl Engine {
         };
         self.membership.set_write_target(WriteTarget::Cluster);
         tokio::join!(announce(), self.wait_for_events());
+        if self.has_version_5() {
+            self.adopt_alerts(isolated, fork).await?;
+        }
         self.merge_on_call(isolated, Phase::Complete).await?;
 
         let started = self.now() - self.started.elapsed().as_nanos() as i64;
@@ -92,6 +101,10 @@ impl Engine {
 
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(RejoinSummary { points, differing: self.correct().await? })
+    }
+
+    fn has_version_5(&self) -> bool {
+        self.catalog().version() >= 5
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.
@@ -188,8 +201,14 @@ impl Engine {
         };
 
         for reports in at_least_one(sized_parts(reports, Report::bytes)) {
+            let command = if self.has_version_5() {
+                Command::MergeIsolation { member, fork, reports }
+            } else {
+                Command::MergeReports { member, fork, reports }
+            };
+
             // A leader change must not abort the rejoin: new points would overtake the older ones.
-            self.membership.propose_until_applied(Command::MergeReports { member, fork, reports }).await?;
+            self.membership.propose_until_applied(command).await?;
         }
         Ok(())
     }

@@ -317,13 +317,18 @@ impl Member {
         options.server.cluster_id = uuid::Uuid::from_u64_pair(1, self.id).to_string();
         options.cluster = (!self.cluster.is_standalone()).then(|| self.cluster_options(uuid));
 
+        let tune = self.cluster.tune;
         options.isolation = self.cluster.isolate_after.map(|after| IsolationOptions {
             after: Some(after),
             log_bytes_max: 1 << 30,
-            options: Arc::new(move |data_dir| Ok(options_in(data_dir.path(), sync))),
+            options: Arc::new(move |data_dir| {
+                let mut options = options_in(data_dir.path(), sync);
+                tune(&mut options);
+                Ok(options)
+            }),
         });
 
-        (self.cluster.tune)(&mut options);
+        tune(&mut options);
         options
     }
 

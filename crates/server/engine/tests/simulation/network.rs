@@ -156,6 +156,10 @@ impl Network for SimNetwork {
 
     fn retry_now(&self, _: MemberId) {}
 
+    fn is_refusing(&self, member: MemberId) -> bool {
+        self.net.refuses(self.me, member)
+    }
+
     fn seen(&self) -> Vec<DiscoveredMember> {
         self.seen.lock().clone()
     }

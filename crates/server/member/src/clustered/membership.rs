@@ -169,6 +169,10 @@ impl Membership for Member {
         others.map(|member| member.name.to_string()).collect()
     }
 
+    fn is_last_running(&self) -> bool {
+        self.catalog().members().all(|member| member.id == self.me() || self.network.is_refusing(member.id))
+    }
+
     fn member_versions(&self) -> Vec<MemberVersion> {
         self.versions()
     }

@@ -25,7 +25,7 @@ impl Survey<'_> {
         }
 
         let mut shown: Vec<&(u64, ListedAlert)> =
-            alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
+            alerts.iter().filter(|(id, listed)| listed.is_confirmed && self.may_show(*id)).collect();
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
         let history = self.history(&shown);
 
@@ -65,6 +65,12 @@ impl Survey<'_> {
             group: Some(Arc::new(notification)),
             content,
         }))
+    }
+
+    /// With a partial view, the alerts that the receiver already has may have recovered elsewhere, and are left out.
+    fn may_show(&self, id: u64) -> bool {
+        self.state.partial_view.is_none()
+            || self.current.get(&id).is_some_and(|current| current.hold.is_none())
     }
 
     /// Takes the recoveries that the receiver does not get out of the log.

@@ -9,7 +9,7 @@ use crate::record::Origin;
 use crate::scripts::TaskState;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::EventKey;
-use model::{Name, TagSet, Time};
+use model::{Level, Name, TagSet, Time};
 use routing::Timing;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -184,11 +184,21 @@ fn current_alerts<'a>(
             continue;
         }
 
-        let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now);
         let listed = entry.listed_alert(id);
+        let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
+            state.view_hold(HoldScope::GroupPlan, &key.topic, alert, notified_level(alert, listed), now)
+        });
         alerts.insert(id, CurrentAlert { key, alert, labels, hold, listed });
     }
     alerts
+}
+
+/// The level that a receiver has of an alert's present occurrence. Each level is listed under labels of its own.
+fn notified_level(alert: &Alert, listed: Option<&ListedAlert>) -> Level {
+    match listed {
+        Some(listed) if listed.is_confirmed && listed.alert.starts >= alert.starts() => listed.alert.level,
+        _ => Level::Ok,
+    }
 }
 
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, now: Time) -> Fate<'a> {

@@ -42,7 +42,7 @@ pub struct OpenChannel {
 pub struct DialError {
     pub error: CarryError,
     /// The machine refused the connection, so another try costs little.
-    pub is_cheap: bool,
+    pub is_refused: bool,
 }
 
 impl Dialer {
@@ -137,12 +137,12 @@ fn explain(address: &Address, failure: Failure) -> DialError {
     let member = format!("{} ({})", address.name, address.rpc);
     let unreachable = |why| CarryError::Unreachable { member: member.clone(), why };
     let denied = |why| CarryError::Denied { member: member.clone(), why };
-    let mut is_cheap = false;
+    let mut is_refused = false;
 
     let error = match failure {
         Failure::Broken(error) if is_refusal(&error) => denied(error.to_string()),
         Failure::Broken(error) => {
-            is_cheap = error.kind() == io::ErrorKind::ConnectionRefused;
+            is_refused = error.kind() == io::ErrorKind::ConnectionRefused;
             unreachable(error.to_string())
         }
         Failure::Refused(refusal) | Failure::Refusing(refusal) => match refusal.reason {
@@ -150,7 +150,7 @@ fn explain(address: &Address, failure: Failure) -> DialError {
             Reason::Target | Reason::Other => unreachable(refusal.text),
         },
     };
-    DialError { error, is_cheap }
+    DialError { error, is_refused }
 }
 
 /// Clears the flag when the connection ends.

@@ -22,6 +22,9 @@ const WAIT_MIN: Duration = Duration::from_millis(50);
 /// Longest wait if the machine refuses connections. A member that restarts must be found soon.
 const WAIT_MAX_CHEAP: Duration = Duration::from_millis(150);
 
+/// An older refusal says nothing about whether the member is running.
+const REFUSAL_VALID_FOR: Duration = Duration::from_secs(3);
+
 /// Longest wait otherwise.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -166,9 +169,9 @@ impl Target {
                 *self.backoff.lock() = DialFailures::default();
                 Ok(connection)
             }
-            Err(DialError { error, is_cheap }) => {
+            Err(DialError { error, is_refused }) => {
                 *slot = Slot::Empty;
-                self.backoff.lock().failed(now, is_cheap, error.clone());
+                self.backoff.lock().failed(now, is_refused, error.clone());
                 self.counters.dials_failed.fetch_add(1, Relaxed);
                 tracing::debug!(%error, "connection attempt failed");
                 Err(error)
@@ -203,6 +206,11 @@ impl Target {
         result
     }
 
+    pub fn is_refusing(&self) -> bool {
+        let failures = self.backoff.lock();
+        failures.last.as_ref().is_some_and(|last| last.is_refused && last.at.elapsed() < REFUSAL_VALID_FOR)
+    }
+
     pub fn stats(&self) -> MemberStats {
         let is_open = |slot: &&Mutex<Slot>| matches!(&*slot.lock(), Slot::Open(open) if open.is_open());
         MemberStats {
@@ -233,15 +241,16 @@ struct DialFailures {
 struct DialFailure {
     at: Instant,
     wait: Duration,
+    is_refused: bool,
     error: CarryError,
 }
 
 impl DialFailures {
-    fn failed(&mut self, now: Instant, is_cheap: bool, error: CarryError) {
+    fn failed(&mut self, now: Instant, is_refused: bool, error: CarryError) {
         self.count = self.count.saturating_add(1);
-        let max = if is_cheap { WAIT_MAX_CHEAP } else { WAIT_MAX };
+        let max = if is_refused { WAIT_MAX_CHEAP } else { WAIT_MAX };
         let wait = limits::Backoff::new(WAIT_MIN, max).after(self.count);
-        self.last = Some(DialFailure { at: now, wait, error });
+        self.last = Some(DialFailure { at: now, wait, is_refused, error });
     }
 
     /// Returns the remaining time and the last error, or `None` if it is time to dial.
@@ -258,14 +267,14 @@ mod tests {
 
     #[test]
     fn waits_grow_to_a_limit() {
-        for (is_cheap, expected) in
+        for (is_refused, expected) in
             [(true, [50, 100, 150, 150, 150, 150]), (false, [50, 100, 200, 400, 800, 1000])]
         {
             let mut backoff = DialFailures::default();
             let now = Instant::now();
             assert!(backoff.wait(now).is_none());
             for expected in expected.map(Duration::from_millis) {
-                backoff.failed(now, is_cheap, CarryError::Refused("for a test".to_owned()));
+                backoff.failed(now, is_refused, CarryError::Refused("for a test".to_owned()));
                 assert_eq!(backoff.wait(now).map(|(wait, _)| wait), Some(expected));
                 assert!(backoff.wait(now + expected).is_none());
             }

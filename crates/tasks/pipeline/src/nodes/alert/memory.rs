@@ -41,9 +41,9 @@ pub(super) struct Memory {
     pub departed: Option<Box<EndedGroups>>,
     #[serde(skip)]
     pub suppressed: Option<Box<SuppressedPoint>>,
-    /// This isolated member has reported that it gets the points of the firing alert.
+    /// The period in which this isolated member has last reported that it gets the points of the firing alert.
     #[serde(skip)]
-    pub is_confirmed: bool,
+    pub confirmed_in: u32,
     /// For an imported alert. It is stored in [`TRAILER`].
     #[serde(skip)]
     pub warm_up: Option<Box<WarmUp>>,

@@ -6,10 +6,13 @@ use crate::node::{Cx, LatestRequest};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::suppressed::Observation;
 use crate::nodes::alert::templates::{EventValues, Subject};
-use model::{Event, EventState, Name, Purpose};
+use model::{Event, EventState, Name, Purpose, Time};
+
+/// An isolated member confirms a firing alert at most once in each such period.
+const CONFIRMATION_PERIOD: Time = 5_000_000_000;
 
 impl Operator {
-    /// Reports the first such point in an isolated member, which reminds only of the alerts that it observes.
+    /// Reports such a point in an isolated member, which notifies only of the alerts that it observes.
     pub(super) fn confirm_in_isolation(
         &self,
         cx: &mut Cx<'_>,
@@ -19,7 +22,8 @@ impl Operator {
     ) {
         let is_isolated =
             self.isolation.as_ref().is_some_and(|isolation| isolation.began_by(cx.identity).is_some());
-        if !is_isolated || std::mem::replace(&mut memory.is_confirmed, true) {
+        let period = (cx.now / CONFIRMATION_PERIOD + 1) as u32;
+        if !is_isolated || std::mem::replace(&mut memory.confirmed_in, period) == period {
             return;
         }
 

@@ -1,0 +1,192 @@
+//! What an isolated member may send while it gets only a part of the points. Other members are then probably notifying too, and
+//! know more. So it only opens incidents and raises their levels, and only on current evidence of its own.
+//!
+//! Nothing here is stored, and `apply` never depends on it.
+
+use crate::log::GroupKey;
+use crate::{Alert, Alerting, Hold, HoldScope};
+use alert_types::{Delivery, DeliveryId, EventKey};
+use model::{Event, Level, Name, Time};
+use std::collections::{BTreeMap, BTreeSet};
+
+const SECOND: Time = 1_000_000_000;
+
+/// An observation is current for so long. After that, the alert's recovery may have gone to another member.
+const CURRENT_FOR: Time = 10 * SECOND;
+
+/// An observation that no other has followed for so long comes from a source that reports rarely, and counts again.
+const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
+
+/// How long past events are kept for the case that the view becomes full.
+const WAIT_MAX: Time = 300 * SECOND;
+
+#[derive(Clone, Debug, Default)]
+pub struct PartialView {
+    /// The last command that was applied with a full view.
+    pub since: u64,
+    /// The tasks and names of the alert nodes whose input missing points distort, such as deadmen.
+    pub counting_nodes: BTreeSet<(Name, Name)>,
+}
+
+/// The last time that the source of a firing alert has reported to this isolated member.
+#[derive(Clone, Debug)]
+pub(crate) struct Observation {
+    at: Time,
+    /// What held the alert then. An observation from within a hold does not show that the alert has outlasted it.
+    hold: Option<Hold>,
+}
+
+pub(crate) type Observations = BTreeMap<EventKey, Observation>;
+
+/// What becomes of the queued events with a partial view. All others wait.
+#[derive(Debug, Default)]
+pub struct QueueSelection {
+    pub sendable: BTreeSet<DeliveryId>,
+    /// They must be dropped, before any later event of their alerts is sent.
+    pub obsolete: Vec<DeliveryId>,
+}
+
+impl PartialView {
+    fn counts(&self, task: &Name, node: &Name) -> bool {
+        self.counting_nodes.contains(&(task.clone(), node.clone()))
+    }
+
+    /// Whether missing points may have caused an alert's state.
+    pub(crate) fn distorts(&self, alert: &Alert) -> bool {
+        alert.revision > self.since && self.counts(&alert.source.task, &alert.source.node)
+    }
+}
+
+impl Alerting {
+    /// Notes that an event's source has reported to this member.
+    pub(crate) fn observe(&mut self, event: &Event, at: Time) {
+        if !self.mode().is_isolated() {
+            return;
+        }
+
+        let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
+        let topics: Vec<Name> = event.topics.iter().cloned().chain(downstream).collect();
+        for topic in topics {
+            let key = (topic.clone(), self.topics.shared_id(&topic, &event.state.id));
+            let firing = self.topics.with_id(&topic, &event.state.id).iter().rfind(|alert| alert.is_firing());
+            if let Some(alert) = firing {
+                let hold = self.hold(HoldScope::Tree, &topic, alert, at);
+                self.observations.insert(key, Observation { at, hold });
+            } else {
+                self.observations.remove(&key);
+            }
+        }
+    }
+
+    /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an
+    /// observation, so old ones are forgotten.
+    pub fn age_observations(&mut self, now: Time, gets_points: bool) {
+        if !gets_points {
+            self.observations.retain(|_, observation| is_current(observation.at, now));
+        }
+        self.holds.changed.insert(Hold::Unconfirmed);
+    }
+
+    /// The hold of a partial view on an alert, for a receiver that has the level `has` of it.
+    pub(crate) fn view_hold(
+        &self,
+        scope: HoldScope,
+        topic: &Name,
+        alert: &Alert,
+        has: Level,
+        now: Time,
+    ) -> Option<Hold> {
+        let view = self.partial_view.as_ref()?;
+        let may_send = alert.level() > has
+            && !view.counts(&alert.source.task, &alert.source.node)
+            && self.is_observed(scope, topic, alert, now);
+        (!may_send).then_some(Hold::Unconfirmed)
+    }
+
+    fn is_observed(&self, scope: HoldScope, topic: &Name, alert: &Alert, now: Time) -> bool {
+        // A member is the source of the alerts that it has raised about itself.
+        if alert.source.is_built_in() {
+            return Some(alert.revision) > self.rejoins.fork;
+        }
+
+        let key = (topic.clone(), Name::from(alert.state.id.as_str()));
+        let Some(observation) = self.observations.get(&key) else { return false };
+        let was_held = match observation.hold {
+            None => false,
+            Some(Hold::InhibitedByRule { .. }) => scope == HoldScope::GroupPlan,
+            Some(_) => true,
+        };
+
+        let is_uncontradicted = now.saturating_sub(observation.at) >= UNCONTRADICTED_AFTER;
+        is_uncontradicted || (is_current(observation.at, now) && !was_held)
+    }
+
+    /// `None` with a full view, in which all queued events are sent.
+    pub fn select_queued(&self, now: Time) -> Option<QueueSelection> {
+        self.partial_view.as_ref()?;
+
+        let mut queues: BTreeMap<GroupKey, Vec<Delivery>> = BTreeMap::new();
+        for delivery in self.outbox.deliveries.keys().filter_map(|id| self.outbox.delivery(*id)) {
+            if !alert_types::waits(&delivery.handler.kind)
+                && let Some(key) = self.key_of(&delivery)
+            {
+                queues.entry(key).or_default().push(delivery);
+            }
+        }
+
+        let mut selection = QueueSelection::default();
+        for queue in queues.values() {
+            self.select_of_alert(queue, now, &mut selection);
+        }
+        Some(selection)
+    }
+
+    fn select_of_alert(&self, queue: &[Delivery], now: Time, selection: &mut QueueSelection) {
+        let mut sendable = Vec::new();
+        let mut obsolete = Vec::new();
+        for (later_events, delivery) in queue.iter().rev().enumerate() {
+            let is_past = later_events > 0 && self.raised_alert(delivery).is_none();
+            let has_waited = now.saturating_sub(delivery.created) > WAIT_MAX;
+
+            if self.may_send_event(delivery, now) {
+                sendable.push(delivery.id);
+            } else if !sendable.is_empty() || (is_past && has_waited) {
+                obsolete.push(delivery.id);
+            }
+        }
+
+        if obsolete.is_empty() {
+            selection.sendable.extend(sendable);
+        }
+        selection.obsolete.extend(obsolete);
+    }
+
+    pub(crate) fn may_send_event(&self, delivery: &Delivery, now: Time) -> bool {
+        let Some(view) = &self.partial_view else { return true };
+        if !raises_level(delivery) || view.counts(&delivery.event.task, &delivery.event.node) {
+            return false;
+        }
+
+        let is_observed = |alert| self.is_observed(HoldScope::Queue, &delivery.topic, alert, now);
+        is_current(delivery.created, now) || self.raised_alert(delivery).is_some_and(is_observed)
+    }
+
+    /// The alert that an event has raised to its present level.
+    fn raised_alert(&self, delivery: &Delivery) -> Option<&Alert> {
+        let state = &delivery.event.state;
+        let alert = self.topics.alert(&delivery.topic, &state.id, &delivery.event.task)?;
+        let is_present = alert.level() == state.level && alert.phase.event_time <= state.time;
+        (is_present && raises_level(delivery)).then_some(alert)
+    }
+}
+
+fn is_current(observed: Time, now: Time) -> bool {
+    now.abs_diff(observed) <= CURRENT_FOR.unsigned_abs()
+}
+
+/// A summary reports new alerts without a change of its own level.
+fn raises_level(delivery: &Delivery) -> bool {
+    let is_summary = !delivery.event.via.is_empty();
+    let before = if is_summary { Level::Ok } else { delivery.previous_level };
+    delivery.event.state.level > before
+}

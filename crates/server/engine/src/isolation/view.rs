@@ -1,0 +1,145 @@
+//! Decides whether an isolated member has a full view, and applies the limits of a partial one ([`alerting::view`]).
+
+use crate::engine::Engine;
+use alert_types::DropReason;
+use alerting::view::PartialView;
+use catalog::Command;
+use limits::Failure;
+use member::coverage::Coverage;
+use member::fork;
+use member::host::Host;
+use member::membership::Membership;
+use model::{Name, Time};
+use pipeline::evidence::Evidence;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use store::{Batch, Family};
+use tokio::task::block_in_place;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Without a write for this long, the member's writers have left.
+const IDLE_AFTER: Time = 60_000_000_000;
+
+/// This key exists while the view is full. A single server does not otherwise use the Raft family.
+const FULL_VIEW: &[u8] = b"full-view";
+
+struct ViewMonitor {
+    /// The isolated engine's host and membership.
+    host: Arc<Host>,
+    membership: Arc<dyn Membership>,
+    cluster: Arc<dyn Membership>,
+    coverage: Coverage,
+}
+
+/// Gives an isolated engine its first view, and keeps it up to date until that engine is closed.
+pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(), Failure> {
+    let host = &isolated.host;
+    let baseline = fork::baseline(&host.recovery.state)?;
+    if baseline.is_empty() {
+        // There is no stream of which it could get a part.
+        return Ok(());
+    }
+
+    let was_full = host.recovery.state.get(Family::Raft, FULL_VIEW).map_err(Failure::transient)?.is_some();
+    if !was_full {
+        let fork = host.catalog().alerting().rejoins.fork.unwrap_or_default();
+        host.replicated.set_partial_view(Some(partial_view(host, fork)));
+    }
+
+    if !isolated.options().is_quiet() {
+        let coverage = Coverage::new(baseline, &host.recovery.log, host.options.shards);
+        let monitor =
+            ViewMonitor { host: host.clone(), membership: isolated.membership.clone(), cluster, coverage };
+        monitor.update_view()?;
+        host.spawn(monitor.run());
+    }
+    Ok(())
+}
+
+/// The evidence of the running alert nodes, by task and node.
+pub(super) fn evidence(host: &Host) -> BTreeMap<(Name, Name), Evidence> {
+    let mut by_node = BTreeMap::new();
+    for task in host.router.tasks().iter() {
+        for (node, evidence) in task.evidence() {
+            by_node.insert((task.id.clone(), node), evidence);
+        }
+    }
+    by_node
+}
+
+fn partial_view(host: &Host, since: u64) -> PartialView {
+    let mut nodes = evidence(host);
+    nodes.retain(|_, evidence| *evidence == Evidence::Count);
+    PartialView { since, counting_nodes: nodes.into_keys().collect() }
+}
+
+impl ViewMonitor {
+    async fn run(mut self) {
+        loop {
+            limits::pulse(POLL_INTERVAL).await;
+            if let Err(why) = self.poll().await {
+                tracing::warn!(%why, "cannot update the view of this isolated member; retrying");
+            }
+        }
+    }
+
+    async fn poll(&mut self) -> Result<(), Failure> {
+        block_in_place(|| {
+            self.coverage.read_new_entries(&self.host.recovery.log);
+            self.update_view()
+        })?;
+
+        let clock = &self.host.recovery.clock;
+        let Some(selection) = self.host.catalog().alerting().select_queued(clock.wall()) else {
+            return Ok(());
+        };
+        let drop = |id| self.membership.change(Command::DropDelivery { id, reason: DropReason::Removed });
+        futures::future::try_join_all(selection.obsolete.into_iter().map(drop)).await?;
+
+        let gets_points = self.coverage.written_at.is_some_and(|at| clock.now() - at < IDLE_AFTER);
+        block_in_place(|| self.host.replicated.follow_observations(gets_points));
+        Ok(())
+    }
+
+    fn update_view(&self) -> Result<(), Failure> {
+        let was_full = self.host.catalog().alerting().partial_view.is_none();
+        if self.is_full(was_full) == was_full {
+            return Ok(());
+        }
+
+        let mut batch = Batch::new();
+        if was_full {
+            tracing::warn!(
+                "this isolated member has a partial view: it only opens incidents and raises their levels"
+            );
+            let applied = self.host.catalog().applied();
+            self.host.replicated.set_partial_view(Some(partial_view(&self.host, applied)));
+            batch.delete_prefix(Family::Raft, FULL_VIEW);
+        } else {
+            tracing::warn!(
+                "this isolated member has a full view: it also sends recoveries, reminders and deadman alerts"
+            );
+            self.host.replicated.set_partial_view(None);
+            batch.put(Family::Raft, FULL_VIEW, Vec::new());
+        }
+        self.host.recovery.state.write(&batch, true).map_err(Failure::transient)
+    }
+
+    fn is_full(&self, was_full: bool) -> bool {
+        let census = self.coverage.census(self.host.recovery.clock.now());
+        let has_quorum = self.cluster.lost().is_none();
+        if has_quorum {
+            // During a rejoin, a proxy moves the writers to the other members.
+            return was_full && census.overdue + census.shared <= census.complete + census.unjudged;
+        }
+
+        if self.cluster.is_last_running() {
+            return true;
+        }
+
+        // Silence does not end a full view: it is what deadmen must report.
+        if was_full { !census.is_mostly_shared() } else { census.is_mostly_complete() }
+    }
+}
