@@ -6,7 +6,7 @@ use alerting::record::SelectedAlert;
 use alerting::rejoin::{Comparison, REJOIN_MAX};
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
-use alerting::{Alerting, ApplyContext, Changes, Order, QueueChanges, Topic, Trial};
+use alerting::{Alerting, ApplyContext, Changes, Decision, Disposition, Order, QueueChanges, Topic, Trial};
 use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
 use std::sync::Arc;
@@ -35,6 +35,11 @@ impl Catalog {
             }
             Command::PublishCountedEvents { order, events, superseded, now, limits } => {
                 let published = self.publish_of_runs(*order, events, context(now, limits));
+                self.alerting.count_superseded(&published.decisions, superseded);
+                published
+            }
+            Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits } => {
+                let published = self.publish_of_terms(*order, events, terms, context(now, limits));
                 self.alerting.count_superseded(&published.decisions, superseded);
                 published
             }
@@ -118,6 +123,33 @@ impl Catalog {
             _ => return Err(Rejection::Retired),
         }
         Ok(Outcome::Done)
+    }
+
+    /// The events of lost entries count as replays, and leave the marks as they are.
+    fn publish_of_terms(
+        &mut self,
+        order: Order,
+        events: &[(Arc<Event>, u64)],
+        terms: &[u64],
+        context: ApplyContext,
+    ) -> QueueChanges {
+        let mut kept = Vec::with_capacity(events.len());
+        let mut lost = Vec::new();
+        for (at, ((event, revision), term)) in events.iter().zip(terms).enumerate() {
+            if self.is_entry_lost(event.identity, *term) {
+                lost.push((at, event.identity));
+            } else {
+                kept.push((event.clone(), *revision));
+            }
+        }
+
+        // Callers match decisions to events by position.
+        let mut published = self.publish_of_runs(order, &kept, context);
+        for (at, identity) in lost {
+            let decision = Decision { identity, reason: Disposition::Replay, topics: Vec::new() };
+            published.decisions.insert(at, decision);
+        }
+        published
     }
 
     /// Each event has the revision of the run that made it. A later start may have renamed or removed its anonymous topic.

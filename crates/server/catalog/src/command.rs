@@ -518,6 +518,22 @@ pub enum Command {
         fork: u64,
         alerts: Vec<(Name, alerting::Alert)>,
     },
+    /// Records where a shard's log ended when its leader began: see [`crate::terms`].
+    BeginTerm {
+        shard: u32,
+        term: u64,
+        last_index: u64,
+    },
+    /// Like [`Command::PublishCountedEvents`], but ignores the events of entries that a later leader of their shard lacks.
+    PublishEventsOfTerms {
+        order: Order,
+        events: Vec<(Arc<Event>, u64)>,
+        /// For each event, the term of the leader that made it.
+        terms: Vec<u64>,
+        superseded: Vec<u32>,
+        now: Time,
+        limits: OutboxLimits,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -543,6 +559,7 @@ impl Command {
                 | PublishEventsOfRuns { .. }
                 | PublishEventsAhead { .. }
                 | PublishCountedEvents { .. }
+                | PublishEventsOfTerms { .. }
         )
     }
 
@@ -564,7 +581,8 @@ impl Command {
         )
     }
 
-    /// True for the frequent commands that alerts and their notifications cause.
+    /// True for the frequent commands that alerts and their notifications cause, and for the start of a term, which
+    /// must not make a failover wait until the catalog is saved.
     pub fn is_alert_traffic(&self) -> bool {
         use Command::*;
 
@@ -572,6 +590,7 @@ impl Command {
             || matches!(
                 self,
                 ReceiveAlerts { .. }
+                    | BeginTerm { .. }
                     | RenewReceived { .. }
                     | EndReceived { .. }
                     | Reconcile { .. }

@@ -96,6 +96,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
+        Key::Terms(_) => value::<crate::terms::TermStarts>,
         Key::Trial => value::<alerting::Trial>,
         Key::Locality => value::<bool>,
         Key::History(_) => value::<crate::load::history::Block>,

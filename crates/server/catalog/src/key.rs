@@ -124,6 +124,8 @@ pub enum Key {
     /// Consecutive changes of alerts, by the number of their block.
     History(u64),
     Trial,
+    /// Where the latest terms of a shard began. From cluster version 5 on.
+    Terms(u32),
 }
 
 impl Key {
@@ -179,6 +181,7 @@ impl Key {
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
             Key::Locality => out.push(b'@'),
+            Key::Terms(shard) => put_shard(&mut out, b'^', *shard),
             Key::Trial => out.push(b'!'),
             Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
@@ -214,6 +217,7 @@ impl Key {
                 | Key::Member(_)
                 | Key::Removed(_)
                 | Key::Place(_)
+                | Key::Terms(_)
                 | Key::Taken(_)
                 | Key::Ahead(_)
                 | Key::Recording(_)
@@ -269,6 +273,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'b' => Key::Member(u64::from_be_bytes(take(&mut rest)?)),
         b'x' => Key::Removed(u64::from_be_bytes(take(&mut rest)?)),
         b'p' => Key::Place(u32::from_be_bytes(take(&mut rest)?)),
+        b'^' => Key::Terms(u32::from_be_bytes(take(&mut rest)?)),
         b'r' => Key::Run(text(&mut rest)?),
         b'f' => Key::Ending(text(&mut rest)?),
         b'h' => Key::Handler(text(&mut rest)?, text(&mut rest)?),
@@ -408,6 +413,7 @@ mod tests {
             Key::Locality,
             Key::Trial,
             Key::Ahead(7),
+            Key::Terms(7),
             Key::Routes,
             Key::Routed("t".into(), "e".into()),
             Key::Group(7),

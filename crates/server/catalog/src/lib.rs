@@ -27,6 +27,7 @@ pub mod tables;
 pub mod task;
 mod tasks;
 pub mod templates;
+pub mod terms;
 mod users;
 pub mod vars;
 pub mod version;

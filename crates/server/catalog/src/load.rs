@@ -52,6 +52,7 @@ impl Catalog {
         keys.extend(self.roster.members.take_changed().map(Key::Member));
         keys.extend(self.roster.removed.take_changed().map(Key::Removed));
         keys.extend(self.roster.places.take_changed().map(Key::Place));
+        keys.extend(self.roster.terms.take_changed().map(Key::Terms));
         keys.extend(self.accounts.users.take_changed().map(Key::User));
         keys.extend(self.jobs.recordings.take_changed().map(Key::Recording));
         keys.extend(self.jobs.replays.take_changed().map(Key::Replay));
@@ -103,6 +104,7 @@ impl Catalog {
         keys.extend(self.roster.members.keys().map(|id| Key::Member(*id)));
         keys.extend(self.roster.removed.keys().map(|id| Key::Removed(*id)));
         keys.extend(self.roster.places.keys().map(|shard| Key::Place(*shard)));
+        keys.extend(self.roster.terms.keys().map(|shard| Key::Terms(*shard)));
         keys.extend(self.definitions.runs.keys().cloned().map(Key::Run));
         keys.extend(self.definitions.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.retired.records.keys().cloned());
@@ -138,6 +140,7 @@ impl Catalog {
             Key::Member(id) => self.roster.members.get(id).map(codec::encode),
             Key::Removed(id) => self.roster.removed.get(id).map(codec::encode),
             Key::Place(shard) => self.roster.places.get(shard).map(codec::encode),
+            Key::Terms(shard) => self.roster.terms.get(shard).map(codec::encode),
             Key::Run(id) => self.definitions.runs.get(id).map(codec::encode),
             Key::Ending(id) => self.definitions.ending.get(id).map(codec::encode),
             Key::Template(id) => self.definitions.templates.get(id).map(codec::encode),
@@ -232,6 +235,9 @@ impl Catalog {
             Key::Removed(id) => _ = self.roster.removed.insert(id, codec::decode("a removed member", value)?),
             Key::Place(shard) => {
                 _ = self.roster.places.insert(shard, codec::decode("the place of a shard", value)?)
+            }
+            Key::Terms(shard) => {
+                _ = self.roster.terms.insert(shard, codec::decode("the terms of a shard", value)?)
             }
             Key::Run(id) => _ = self.definitions.runs.insert(id, codec::decode("a running task", value)?),
             Key::Ending(id) => {

@@ -1,6 +1,7 @@
 //! The members of a cluster, and those that were removed permanently.
 
 use crate::ShardPlace;
+use crate::terms::TermStarts;
 use crate::{Outcome, Rejection};
 use alert_types::{Table, TrackedValue};
 use model::{Name, Time};
@@ -101,6 +102,7 @@ pub(crate) struct Roster {
     pub prefers_locality: TrackedValue<bool>,
     pub removed: Table<MemberId, Removed>,
     pub places: Table<u32, ShardPlace>,
+    pub terms: Table<u32, TermStarts>,
     /// The members that the current command has removed, for the other parts.
     pub departures: Vec<Removed>,
 }

@@ -71,6 +71,8 @@ impl Roster {
         if !keepers.any(|id| self.members.contains_key(id)) {
             place.founders.clone_from(&replicas);
             place.voters.clear();
+            // A new group counts its terms from the start.
+            self.terms.remove(&shard);
         }
 
         place.replicas = replicas;

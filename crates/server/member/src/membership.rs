@@ -156,6 +156,11 @@ pub trait Membership: Send + Sync + 'static {
     /// While set, this member leads no shard, and holds back the events of those that it led.
     fn set_isolated(&self, _isolated: bool) {}
 
+    /// Whether its shards elect leaders. Those of an isolated member do not, although its catalog has the cluster's terms.
+    fn has_terms(&self) -> bool {
+        false
+    }
+
     /// Stops everything that still runs. Nothing touches the store after that.
     fn close(&self) -> BoxFuture<'_, ()>;
 

@@ -11,6 +11,7 @@ use crate::membership::Membership;
 use crate::wire::AppliedCommand;
 use alerting::Order;
 use catalog::Command;
+use catalog::terms::TERMS_VERSION;
 use effects::outlet::PublisherMessage;
 use limits::Failure;
 use model::{Event, EventState, Purpose};
@@ -78,7 +79,8 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     }
 
     for events in command_parts(events, |queued| &queued.event) {
-        let applied = retry_until_applied(membership, command(host, order, &events), "alert events").await;
+        let command = command(host, membership, order, &events);
+        let applied = retry_until_applied(membership, command, "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
         // few inhibited alerts as triggered.
         let held = applied.map(|applied| applied.inhibited).unwrap_or_default();
@@ -91,12 +93,18 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     }
 }
 
-fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
+fn command(host: &Host, membership: &dyn Membership, order: Order, events: &[RunEvent]) -> Command {
     let now = host.recovery.clock.wall();
     let limits = host.replicated.outbox_limits();
     let superseded: Vec<u32> = events.iter().map(|queued| queued.superseded).collect();
+    let terms: Vec<u64> = events.iter().map(|queued| queued.term).collect();
 
     let events = events.iter().map(|queued| (queued.event.clone(), queued.revision)).collect();
+
+    if membership.has_terms() && host.catalog().version() >= TERMS_VERSION {
+        return Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits };
+    }
+
     if superseded.iter().any(|count| *count > 0) {
         return Command::PublishCountedEvents { order, events, superseded, now, limits };
     }

@@ -31,7 +31,7 @@ pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64,
     let begun = Instant::now();
     let _held = replica.hold_checkpoints().await;
     let term = replica.journal.begin().await?;
-    let led = replica.feed.lead().await;
+    let led = replica.feed.lead(term).await;
     let led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
     if was_down {
         *replica.interrupted.lock() = Some(led.clock);
@@ -168,8 +168,8 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
 }
 
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
-/// entries at those indexes would count as duplicates. A former leader that has kept the lost entries can publish their events at
-/// any time. Returns false if leadership was lost.
+/// entries at those indexes would count as duplicates. A former leader that has kept the lost entries can publish their events
+/// until it is [fenced](catalog::terms). Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
     let published = host.catalog().alerting().marks.last_taken_index(replica.shard);
     let no_op = TaskEntry::Stop { task: String::new() };

@@ -189,6 +189,10 @@ impl World for Effects {
         self.outlet.events(events);
     }
 
+    fn set_term(&self, shard: u32, term: u64) {
+        self.outlet.set_term(shard, term);
+    }
+
     fn save(&self, checkpoint: Checkpoint) {
         self.calls.note_checkpoint(checkpoint.shard, checkpoint.index);
         self.outlet.checkpoint(checkpoint);

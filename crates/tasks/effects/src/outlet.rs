@@ -1,8 +1,10 @@
 //! The channel for events and checkpoints from the shard threads to the publisher.
 
 use model::Event;
+use parking_lot::Mutex;
 use shard::backlog::Backlog;
 use shard::world::Checkpoint;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -23,6 +25,8 @@ pub enum PublisherMessage {
 pub struct Events {
     /// Each with the revision of its task's run.
     pub events: Vec<(Arc<Event>, u64)>,
+    /// For each event, the term of the leader that made it.
+    pub terms: Vec<u64>,
     pub reservation: Reservation,
 }
 
@@ -48,6 +52,8 @@ pub struct Outlet {
     /// here.
     permits: Arc<Semaphore>,
     permits_max: u32,
+    /// The term in which this member last led each shard.
+    terms: Mutex<BTreeMap<u32, u64>>,
 }
 
 impl Outlet {
@@ -57,7 +63,25 @@ impl Outlet {
         events_bytes_max: usize,
     ) -> Outlet {
         let permits_max = u32::try_from(events_bytes_max).unwrap_or(u32::MAX).max(1);
-        Outlet { publisher, backlog, permits: Arc::new(Semaphore::new(permits_max as usize)), permits_max }
+        Outlet {
+            publisher,
+            backlog,
+            permits: Arc::new(Semaphore::new(permits_max as usize)),
+            permits_max,
+            terms: Mutex::default(),
+        }
+    }
+
+    pub fn set_term(&self, shard: u32, term: u64) {
+        self.terms.lock().insert(shard, term);
+    }
+
+    fn terms_of(&self, events: &[(Arc<Event>, u64)]) -> Vec<u64> {
+        let terms = self.terms.lock();
+        events
+            .iter()
+            .map(|(event, _)| terms.get(&event.identity.shard).copied().unwrap_or_default())
+            .collect()
     }
 
     /// Waits until the backlog of the shard threads and the publisher has capacity.
@@ -75,7 +99,8 @@ impl Outlet {
             let bytes = events.iter().map(|(event, _)| alert_types::event_bytes(event) as usize).sum();
             self.backlog.add_events(bytes);
             let reservation = Reservation { backlog: self.backlog.clone(), bytes, _permit: None };
-            pieces.push(Events { events, reservation });
+            let terms = self.terms_of(&events);
+            pieces.push(Events { events, terms, reservation });
         }
 
         for mut piece in pieces {

@@ -35,14 +35,14 @@ impl Feed {
     }
 
     /// Starts feeding the worker, which first recovers the shard up to the last committed entry.
-    pub fn lead(&self) -> oneshot::Receiver<Result<LeaderState, String>> {
+    pub fn lead(&self, term: u64) -> oneshot::Receiver<Result<LeaderState, String>> {
         let (reply, loaded) = oneshot::channel();
         let mut state = self.state.lock();
         state.leading = true;
         state.generation += 1;
         let generation = state.generation;
         let upto = state.committed;
-        self.worker.push(Job::Lead { shard: self.shard, generation, upto, reply });
+        self.worker.push(Job::Lead { shard: self.shard, term, generation, upto, reply });
         loaded
     }
 

@@ -22,6 +22,7 @@ pub enum Job {
     /// [`Job::Entry`].
     Lead {
         shard: u32,
+        term: u64,
         generation: u64,
         /// The last entry that is committed.
         upto: u64,

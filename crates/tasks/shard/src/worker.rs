@@ -142,8 +142,9 @@ impl Core {
 
         match job {
             Job::Entry(entry) => self.apply(entry),
-            Job::Lead { shard, generation, upto, reply } => {
+            Job::Lead { shard, term, generation, upto, reply } => {
                 self.forget(shard);
+                self.world.set_term(shard, term);
                 match self.recovery.load(shard, generation, upto) {
                     Ok((running, leader)) => {
                         let _ = reply.send(Ok(leader));
@@ -349,7 +350,7 @@ mod tests {
 
     fn lead(worker: &Worker) -> Result<LeaderState, String> {
         let (reply, response) = tokio::sync::oneshot::channel();
-        worker.push(Job::Lead { shard: SHARD, generation: 1, upto: 0, reply });
+        worker.push(Job::Lead { shard: SHARD, term: 1, generation: 1, upto: 0, reply });
         response.blocking_recv().unwrap()
     }
 

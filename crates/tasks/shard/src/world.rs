@@ -13,6 +13,9 @@ pub trait World: Send + Sync {
     /// Publishes the alert events of a shard to their topics, in order. Each has the revision of its task's run.
     fn publish(&self, events: Vec<(Event, u64)>);
 
+    /// The shard's events from now on are made by the leader of `term`.
+    fn set_term(&self, _shard: u32, _term: u64) {}
+
     /// Saves a checkpoint, after the events that were published before it.
     fn save(&self, checkpoint: Checkpoint);
 

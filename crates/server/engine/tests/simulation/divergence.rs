@@ -6,7 +6,6 @@ use super::scenes::{leader, open_with};
 use super::story::Story;
 use super::writers::write_lines;
 use cluster::MemberId;
-use std::time::Duration;
 use store::Sync;
 use test_engine::receivers::{CRITICAL, OK, alert_script, point};
 use test_support::{LIMIT, until_async};
@@ -114,15 +113,17 @@ fn late_events_of_lost_entries_hide_no_later_alert() {
         write(&restarted, "after", OK, 1).await;
 
         story.cluster.net.heal();
-        for host in hosts("lost") {
-            story.receivers.wait_for("script", &host, CRITICAL).await;
-        }
+        let survivor = client(&story, SURVIVOR);
+        survivor.ask(|engine| async move { engine.settle().await }).await.expect("it runs");
 
-        // Leaders compare their logs with the published events twice a second.
-        tokio::time::sleep(Duration::from_secs(1)).await;
         write(&restarted, "after", CRITICAL, 2).await;
         for host in hosts("after") {
             story.receivers.wait_for("script", &host, CRITICAL).await;
+        }
+
+        // The shards do not know these alerts, and would never resolve them.
+        for host in hosts("lost") {
+            assert!(story.receivers.levels("script", &host).is_empty(), "{host}");
         }
         story.close().await;
     });

@@ -85,7 +85,7 @@ impl Leader {
 
     /// Restarts leadership, as after a failure. The worker is not running, so nothing is loaded.
     async fn lead(&self) {
-        drop(self.replica.feed.lead());
+        drop(self.replica.feed.lead(1));
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
         let directory = Directory::default();
         let runs = BTreeMap::new();

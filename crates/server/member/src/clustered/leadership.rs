@@ -5,6 +5,7 @@ use super::Member;
 use super::replica::GroupReplica;
 use crate::supervisor;
 use crate::wire::Order;
+use catalog::terms::TERMS_VERSION;
 use catalog::{Command, MemberStatus, ShardPlace};
 use cluster::raft::{Error as RaftError, Role, Status};
 use cluster::{MemberId, Topic, carrier};
@@ -39,6 +40,8 @@ const FAILURES_MAX: u32 = 20;
 struct Supervision {
     /// The term in which this member leads, and since when.
     led: Option<(u64, Instant)>,
+    /// The start of that term, until the catalog has it.
+    fence: Option<Command>,
     /// The membership change in progress.
     moving: Option<tokio::task::JoinHandle<()>>,
     transferred_at: Option<Instant>,
@@ -127,7 +130,11 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
 
         member.collect_crashes(replica).await;
         match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
-            Ok(term) => state.led = Some((term, Instant::now())),
+            Ok(term) => {
+                let last_index = replica.feed.committed();
+                state.fence = Some(Command::BeginTerm { shard: replica.shard, term, last_index });
+                state.led = Some((term, Instant::now()));
+            }
             Err(why) => return cannot_lead(member, replica, state, &why).await,
         }
         state.failures = 0;
@@ -136,7 +143,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     // After a restart the catalog may be older than the shard. Tasks missing from it would stop and lose their state. Points
     // wait until the tasks run.
     let is_current = *member.current.borrow();
-    if state.runs.is_none() && !(is_current && member.catch_up().await) {
+    if state.runs.is_none() && !(is_current && member.catch_up().await && fence(member, state).await) {
         let is_late = state.led.is_some_and(|(_, since)| since.elapsed() >= CATALOG_TIMEOUT);
         if is_late && !replica.intake.accepts_points() {
             let shard = replica.shard;
@@ -152,6 +159,19 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     supervisor::reconcile(&member.host, &replica.replica, &mut state.runs).await;
     move_replicas(member, replica, &status, state);
     transfer_to_preferred(member, replica, &status, state).await;
+}
+
+/// [Fences](catalog::terms) the former leaders. Returns true once the local catalog has all events of lost entries that will ever
+/// count, so that the log can be padded beyond them.
+async fn fence(member: &Member, state: &mut Supervision) -> bool {
+    let Some(command) = &state.fence else { return true };
+    if member.catalog().version() < TERMS_VERSION {
+        return true;
+    }
+
+    let Ok(applied) = member.change(command).await else { return false };
+    state.fence = None;
+    member.wait_applied(applied.index, RESPONSE_TIMEOUT).await
 }
 
 /// Bootstraps the group of a new shard. Only the first of its initial voters does so.

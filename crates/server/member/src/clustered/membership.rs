@@ -198,6 +198,10 @@ impl Membership for Member {
         self.isolated.send_replace(isolated);
     }
 
+    fn has_terms(&self) -> bool {
+        true
+    }
+
     fn close(&self) -> BoxFuture<'_, ()> {
         async {
             self.shut_down("the server is stopping".to_owned());

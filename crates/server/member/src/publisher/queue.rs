@@ -13,6 +13,8 @@ pub struct RunEvent {
     pub event: Arc<Event>,
     /// Of its task's run.
     pub revision: u64,
+    /// Of the leader that made it.
+    pub term: u64,
     /// The number of earlier refreshes of its alert that it replaces.
     pub superseded: u32,
 }
@@ -60,8 +62,8 @@ impl Queue {
     pub fn push(&mut self, message: PublisherMessage) {
         let follower = match message {
             PublisherMessage::Events(more) => {
-                for (event, revision) in more.events {
-                    self.push_event(RunEvent { event, revision, superseded: 0 });
+                for ((event, revision), term) in more.events.into_iter().zip(more.terms) {
+                    self.push_event(RunEvent { event, revision, term, superseded: 0 });
                 }
                 Follower::Reservation(more.reservation)
             }
@@ -73,8 +75,8 @@ impl Queue {
 
     /// Adds refreshes to a queue that has only refreshes. Each replaces the one that it repeats.
     pub fn push_refreshes(&mut self, more: Events) {
-        for (event, revision) in more.events {
-            self.push_refresh(RunEvent { event, revision, superseded: 0 });
+        for ((event, revision), term) in more.events.into_iter().zip(more.terms) {
+            self.push_refresh(RunEvent { event, revision, term, superseded: 0 });
         }
         self.followers.push_back((self.next, Follower::Reservation(more.reservation)));
     }
@@ -178,7 +180,7 @@ mod tests {
             let category = if task == 'i' { "c" } else { "" }.into();
             let task = task.to_string().into();
             let event = Arc::new(Event { task, category, topics, ..event });
-            queue.push_event(RunEvent { event, revision: at, superseded: 0 });
+            queue.push_event(RunEvent { event, revision: at, term: 1, superseded: 0 });
         }
         queue
     }

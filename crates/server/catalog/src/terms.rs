@@ -1,0 +1,89 @@
+//! Where the latest terms of each shard's log began, which fences off the events of lost entries.
+//!
+//! A power failure can elect a leader that lacks committed entries. A former leader that has kept them may publish their
+//! events at any time, and the events of new entries at the same indexes would then count as replays.
+
+use crate::members::Roster;
+use crate::{Catalog, Outcome};
+use model::Identity;
+use std::collections::BTreeMap;
+
+/// The cluster version that has [`crate::Command::BeginTerm`] and [`crate::Command::PublishEventsOfTerms`].
+pub const TERMS_VERSION: u32 = 5;
+
+/// Terms that are kept for each shard. They also fence the leaders of all earlier terms.
+const TERMS_MAX: usize = 16;
+
+/// By term, the last index of the shard's log when its leader began.
+pub(crate) type TermStarts = BTreeMap<u64, u64>;
+
+impl Roster {
+    pub(crate) fn begin_term(&mut self, shard: u32, term: u64, last_index: u64) -> Outcome {
+        let starts = self.terms.get_or_default(shard);
+
+        // A recovered shard may continue in a lower term, and must not stay fenced.
+        starts.retain(|known, _| *known <= term);
+        starts.entry(term).or_insert(last_index);
+        if starts.len() > TERMS_MAX {
+            starts.pop_first();
+        }
+        Outcome::Done
+    }
+}
+
+impl Catalog {
+    /// Whether a later leader began without the entry from which the leader of `term` made an event.
+    pub(crate) fn is_entry_lost(&self, identity: Identity, term: u64) -> bool {
+        let Some(starts) = self.roster.terms.get(&identity.shard) else { return false };
+        starts.iter().any(|(later, last_index)| *later > term && *last_index < identity.index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Catalog, Command, OutboxLimits};
+    use alerting::Order;
+    use model::{Event, EventState, Identity, Level, TagSet};
+    use std::sync::Arc;
+
+    fn begin(catalog: &mut Catalog, term: u64, last_index: u64) {
+        catalog.apply(catalog.applied() + 1, &Command::BeginTerm { shard: 0, term, last_index }).unwrap();
+    }
+
+    /// Returns the shard's mark afterwards.
+    fn publish(catalog: &mut Catalog, term: u64, index: u64) -> u64 {
+        let (id, message, details) = Default::default();
+        let state = EventState { id, message, details, time: 0, duration: 0, level: Level::Critical };
+        let event = crate::received::event(state, Level::Ok, TagSet::empty(), Vec::new());
+        let identity = Identity { shard: 0, index, sequence: 0 };
+
+        let command = Command::PublishEventsOfTerms {
+            order: Order::Shard,
+            events: vec![(Arc::new(Event { identity, ..event }), 0)],
+            terms: vec![term],
+            superseded: vec![0],
+            now: 0,
+            limits: OutboxLimits::default(),
+        };
+        catalog.apply(catalog.applied() + 1, &command).unwrap();
+        catalog.alerting().marks.last_taken_index(0)
+    }
+
+    #[test]
+    fn only_events_of_lost_entries_are_fenced() {
+        let mut catalog = Catalog::of_alerting(Default::default());
+        begin(&mut catalog, 3, 10);
+        begin(&mut catalog, 3, 15);
+        begin(&mut catalog, 4, 20);
+        let mut catalog = Catalog::load(catalog.entries()).unwrap();
+
+        assert_eq!(publish(&mut catalog, 2, 10), 10, "all later leaders have the entry");
+        assert_eq!(publish(&mut catalog, 2, 12), 10, "term 3 began without it");
+        assert_eq!(publish(&mut catalog, 3, 11), 11);
+        assert_eq!(publish(&mut catalog, 3, 21), 11);
+        assert_eq!(publish(&mut catalog, 5, 21), 21, "a leader replays before it records its term");
+
+        begin(&mut catalog, 2, 30);
+        assert_eq!(publish(&mut catalog, 2, 31), 31, "the shard was recovered in a lower term");
+    }
+}
