@@ -2,6 +2,7 @@
 //! [leases](super::leases) of all, so a new leader can act immediately, and a stalled member need not learn it from the catalog.
 
 use super::Member;
+use super::health::has_majority;
 use super::leases::{Evidence, Sample};
 use super::peers::{PROBE_INTERVAL, Report};
 use catalog::{Command, MemberStatus};
@@ -33,6 +34,18 @@ fn evidence(report: Option<Report>) -> Evidence {
         Some(report) if report.applies_control_log() => Evidence::Progress,
         _ => Evidence::NoProgress,
     }
+}
+
+/// Adds nobody to the `listed` members unless the remaining voters are a majority. The entry would commit only when the stall
+/// has ended, and then take the duties from a member that works again.
+fn listable(
+    stalled: BTreeSet<MemberId>,
+    listed: &BTreeSet<MemberId>,
+    voters: &BTreeSet<MemberId>,
+    is_alive: impl Fn(MemberId) -> bool,
+) -> BTreeSet<MemberId> {
+    let can_commit = has_majority(voters, |id| is_alive(id) && !stalled.contains(&id));
+    if can_commit { stalled } else { &stalled & listed }
 }
 
 impl Member {
@@ -67,7 +80,8 @@ impl Member {
 
     async fn update_stalled(self: &Arc<Self>) -> Result<(), Failure> {
         let listed = self.catalog().stalled().clone();
-        let stalled = self.stalled();
+        let voters = self.control.status().voters;
+        let stalled = listable(self.stalled(), &listed, &voters, |id| self.is_seen(id));
         if stalled == listed || self.catalog().is_outdated() {
             return Ok(());
         }
@@ -84,5 +98,28 @@ impl Member {
             tracing::info!(member = self.name_of(id), "a member no longer counts as stalled");
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_are_listed_only_while_the_other_voters_are_a_majority() {
+        const DOWN: MemberId = 9;
+        let set = |ids: Vec<MemberId>| BTreeSet::from_iter(ids);
+
+        for (case, voters, listed, stalled, expected) in [
+            ("one of three", vec![1, 2, 3], vec![], vec![2], vec![2]),
+            ("one of two", vec![1, 2], vec![], vec![2], vec![]),
+            ("a learner", vec![1, 2], vec![], vec![3], vec![3]),
+            ("another is down", vec![1, 2, DOWN], vec![], vec![2], vec![]),
+            ("a second of three", vec![1, 2, 3], vec![2], vec![2, 3], vec![2]),
+            ("a recovery", vec![1, 2], vec![3], vec![2], vec![]),
+        ] {
+            let found = listable(set(stalled), &set(listed), &set(voters), |id| id != DOWN);
+            assert_eq!(found, set(expected), "{case}");
+        }
     }
 }
