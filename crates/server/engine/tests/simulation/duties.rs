@@ -3,10 +3,11 @@
 use super::member::{SHARDS, name};
 use super::scenes::{leader, open_with};
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
+use serde_json::json;
 use std::time::{Duration, Instant};
 use store::Sync;
-use test_engine::receivers::{CRITICAL, OK, TOPIC};
-use test_support::until_async;
+use test_engine::receivers::{CRITICAL, OK, TOPIC, handler};
+use test_support::{until, until_async};
 
 /// The manual's promise, in simulated time.
 const TAKEOVER_MAX: Duration = Duration::from_secs(15);
@@ -164,6 +165,33 @@ fn a_member_with_a_slow_disk_keeps_its_duties() {
             cast.scene.settle().await;
             cast.scene.story.close().await;
         }
+    });
+}
+
+#[test]
+fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
+    super::scene(async || {
+        let Cast { mut scene, sick, healthy } = Cast::open(Sync::Always, None, ControlRole::Follower).await;
+        let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "1h"});
+        scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
+        scene.story.prepare().await.unwrap();
+
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(healthy, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.client(sick).set_disk_hung(true);
+        scene.write(healthy, &["h0"], OK).await;
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+
+        // The member cannot report that its delivery has arrived last.
+        scene.story.cut_off(sick);
+        drop(held);
+        scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
+        scene.client(sick).set_disk_hung(false);
+        scene.kill(sick).await;
+
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+        scene.story.close().await;
     });
 }
 

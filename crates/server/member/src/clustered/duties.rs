@@ -73,6 +73,12 @@ impl Member {
         self.stalled().contains(&id)
     }
 
+    /// Whether the member responds and, if it has stalled, makes progress again.
+    pub(super) fn is_working(&self, id: MemberId) -> bool {
+        let report = self.report_of(id);
+        if self.is_stalled(id) { evidence(report) == Evidence::Progress } else { report.is_some() }
+    }
+
     /// Whether other members have taken this member's duties, or are about to.
     pub fn has_lost_duties(&self) -> bool {
         self.is_stalled(self.me()) || self.catalog().stalled().contains(&self.me())

@@ -33,9 +33,10 @@ impl Member {
         let mut in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
         let member = self.clone();
         self.host.spawn(async move {
+            // A stalled member may respond, and still die before it has reported its deliveries.
             let has_returned = || {
                 gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
-                    && member.report_of(id).is_some()
+                    && member.is_working(id)
             };
             let returned = async {
                 while !has_returned() {
