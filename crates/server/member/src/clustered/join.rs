@@ -11,7 +11,7 @@ use limits::{Failure, transient};
 use serde::de::DeserializeOwned;
 use shard::clock::wall;
 use status::ClusterStatus;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -89,7 +89,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let mut last_check = QuorumCheck { at: Instant::now(), has_quorum: false };
     let mut was_frozen = false;
-    let mut was_stalled = false;
+    let was_stalled = Arc::new(AtomicBool::new(false));
     loop {
         let has_quorum = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if has_quorum { None } else { lost.or_else(|| Some(Instant::now())) };
@@ -97,12 +97,10 @@ pub async fn monitor_quorum(member: Arc<Member>) {
 
         // A stalled member accepts writes for as long as it can.
         let is_stalled = member.has_lost_duties();
+        let has_recovered = was_stalled.swap(is_stalled, Relaxed) && !is_stalled;
         if is_stalled {
             member.replicated().set_delivering(false);
         }
-
-        let has_recovered = was_stalled && !is_stalled;
-        was_stalled = is_stalled;
 
         let current = *member.current.borrow();
         let is_leaderless = || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
@@ -118,7 +116,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.backfill_done.send_replace(false);
             member.host.spawn(wait_for_backfill(member.clone()));
             member.current.send_replace(true);
-            member.host.spawn(resume_deliveries(member.clone()));
+            member.host.spawn(resume_deliveries(member.clone(), was_stalled.clone()));
         }
 
         let slept = Instant::now();
@@ -140,7 +138,10 @@ async fn wait_for_backfill(member: Arc<Member>) {
 
 /// Resumes deliveries once isolated members have merged their notification logs. They may have sent or superseded the
 /// pending ones.
-async fn resume_deliveries(member: Arc<Member>) {
+///
+/// `was_stalled` is the last sample of [`monitor_quorum`], which calls this again when that stall ends. A sample of its own
+/// could show a stall that the monitor misses, and deliveries would never resume.
+async fn resume_deliveries(member: Arc<Member>, was_stalled: Arc<AtomicBool>) {
     let begun = Instant::now();
     let merged = async {
         while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_merge().await {
@@ -150,7 +151,7 @@ async fn resume_deliveries(member: Arc<Member>) {
     tokio::join!(merged, super::deliveries::fetch_pauses(&member));
     member.reclaim_topics().await;
 
-    if *member.current.borrow() && !member.is_stopping() {
+    if *member.current.borrow() && !member.is_stopping() && !was_stalled.load(Relaxed) {
         member.replicated().set_delivering(true);
     }
 }
