@@ -12,6 +12,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::Mutex;
 use store::Log;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
 
 use super::error::Error;
 use super::marks::Marks;
@@ -140,8 +141,32 @@ struct Inner {
     last: Option<EntryId>,
     committed: Option<EntryId>,
     committed_saved: Option<Instant>,
+    /// Saves the commit mark in the background, and removes itself when that is up to date.
+    mark_writer: Option<JoinHandle<()>>,
     written: Option<store::Position>,
     recent: Recent,
+}
+
+impl SharedLog {
+    /// The mark is a lower bound. If it cannot be saved, some entries are applied later after a restart.
+    fn write_commit_mark(&self, id: EntryId) {
+        if let Err(error) = self.marks.save_committed(id) {
+            tracing::warn!(group = self.group, %error, "cannot record the commit index");
+        }
+    }
+
+    fn run_mark_writer(&self, mut id: EntryId) {
+        loop {
+            self.write_commit_mark(id);
+
+            let mut inner = self.inner.lock();
+            let Some(later) = inner.committed.filter(|committed| *committed != id) else {
+                inner.mark_writer = None;
+                return;
+            };
+            id = later;
+        }
+    }
 }
 
 impl Entries {
@@ -184,8 +209,31 @@ impl Entries {
         self.shared.inner.lock().vote
     }
 
-    /// Saves the commit mark, which may have been deferred.
-    pub(crate) fn save_committed_now(&self) -> Result<(), Error> {
+    /// RocksDB queues every write behind a flush in progress. Waiting for it here would block the thread that serves all groups
+    /// and responds to peers, so the mark is then saved in the background.
+    fn save_commit_mark(&self, id: EntryId) {
+        let mut inner = self.shared.inner.lock();
+        if inner.mark_writer.is_some() {
+            return;
+        }
+
+        if self.shared.marks.is_flushing() {
+            let shared = Arc::clone(&self.shared);
+            inner.mark_writer = Some(tokio::task::spawn_blocking(move || shared.run_mark_writer(id)));
+        } else {
+            drop(inner);
+            self.shared.write_commit_mark(id);
+        }
+    }
+
+    /// Saves the commit mark of a group that has stopped. No deferred write follows, so the mark can then be deleted.
+    pub(crate) async fn save_committed_now(&self) -> Result<(), Error> {
+        let mark_writer = self.shared.inner.lock().mark_writer.take();
+        if let Some(mark_writer) = mark_writer {
+            // If it was cancelled, the write below replaces it.
+            let _ = mark_writer.await;
+        }
+
         let committed = self.shared.inner.lock().committed;
         committed.map_or(Ok(()), |id| self.shared.marks.save_committed(id))
     }
@@ -453,11 +501,7 @@ impl RaftLogStorage<Types> for Entries {
         };
 
         if due {
-            // The mark is a lower bound. If it cannot be saved, some entries are applied later after a
-            // restart.
-            if let Err(error) = self.shared.marks.save_committed(id) {
-                tracing::warn!(group = self.shared.group, %error, "cannot record the commit index");
-            }
+            self.save_commit_mark(id);
         }
         Ok(())
     }

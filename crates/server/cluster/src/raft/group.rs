@@ -353,7 +353,7 @@ impl Group {
         self.inner.fault.stop();
         // This fails only if openraft has panicked, which the status has reported already.
         let _ = self.raft().shutdown().await;
-        if let Err(error) = self.inner.entries.save_committed_now() {
+        if let Err(error) = self.inner.entries.save_committed_now().await {
             tracing::warn!(group = self.number(), %error, "cannot record the commit index");
         }
     }

@@ -67,6 +67,11 @@ impl Marks {
         Ok(self.state.delete_prefix(Family::Raft, &key(self.group, Mark::Left), true)?)
     }
 
+    /// Whether the state is being flushed, for which any write would wait.
+    pub(crate) fn is_flushing(&self) -> bool {
+        !self.state.flushes().waited().is_zero()
+    }
+
     /// Saves a lower bound of what is committed. It survives the process, but not a power failure.
     pub(crate) fn save_committed(&self, id: EntryId) -> Result<(), Error> {
         Ok(put(&self.state, self.group, Mark::Committed, &to_log_id(id), false)?)

@@ -7,9 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::StorageError;
+use openraft::storage::RaftLogStorage;
 use openraft::testing::log::{StoreBuilder, Suite};
 use store::{Log, State};
 use tempfile::TempDir;
+use test_support::until;
 
 use super::apply::Applier;
 use super::entries::{Entries, Fault};
@@ -17,7 +19,7 @@ use super::machine::{Machine, SnapshotSource};
 use super::marks::Marks;
 use super::settle::settle;
 use super::spool::Spool;
-use super::types::Types;
+use super::types::{Types, to_log_id};
 use raft_log::{CommittedEntry, Content, EntryId, Membership, Position};
 
 const GROUP: u64 = 7;
@@ -113,6 +115,33 @@ async fn openrafts_suite_passes_without_sync() {
 #[tokio::test]
 async fn openrafts_suite_passes_with_sync() {
     Suite::test_all(Builder { sync: true }).await.unwrap();
+}
+
+#[test]
+fn the_commit_mark_is_saved_in_the_background_during_a_flush() {
+    // The flush occupies the only thread that may block, so a mark that appears meanwhile was written by the caller.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().max_blocking_threads(1).build();
+    runtime.unwrap().block_on(async {
+        let dir = temporary_dir();
+        let (log, state) = open(&dir);
+        let marks = Marks::new(state.clone(), GROUP);
+        let mut entries = Entries::open(log, marks.clone(), GROUP, true, Fault::default()).unwrap();
+        let id = |index| EntryId { term: 1, index };
+        entries.save_committed(Some(to_log_id(id(1)))).await.unwrap();
+
+        state.flushes().set_hung(true);
+        let flushing = marks.clone();
+        tokio::task::spawn_blocking(move || flushing.save_purged(EntryId::default()));
+        until("the flush", || marks.is_flushing()).await;
+        for index in [2, 3] {
+            entries.save_committed(Some(to_log_id(id(index)))).await.unwrap();
+        }
+        let during_flush = marks.committed().unwrap();
+
+        state.flushes().set_hung(false);
+        assert_eq!(during_flush, Some(id(1)));
+        until("the latest mark", || marks.committed().unwrap() == Some(id(3))).await;
+    });
 }
 
 type ExpectedLog = (Option<u64>, Option<u64>, Option<(u64, u64)>);
