@@ -36,16 +36,16 @@ fn evidence(report: Option<Report>) -> Evidence {
     }
 }
 
-/// Adds nobody to the `listed` members unless the remaining voters are a majority. The entry would commit only when the stall
+/// Adds nobody to the `listed` members unless the working voters are a majority. The entry would commit only when the stall
 /// has ended, and then take the duties from a member that works again.
 fn listable(
     stalled: BTreeSet<MemberId>,
     listed: &BTreeSet<MemberId>,
     voters: &BTreeSet<MemberId>,
-    is_alive: impl Fn(MemberId) -> bool,
+    is_working: impl Fn(MemberId) -> bool,
 ) -> BTreeSet<MemberId> {
-    let can_commit = has_majority(voters, |id| is_alive(id) && !stalled.contains(&id));
-    if can_commit { stalled } else { &stalled & listed }
+    // A member on probation is still among the stalled ones, but its vote counts.
+    if has_majority(voters, is_working) { stalled } else { &stalled & listed }
 }
 
 impl Member {
@@ -87,7 +87,7 @@ impl Member {
     async fn update_stalled(self: &Arc<Self>) -> Result<(), Failure> {
         let listed = self.catalog().stalled().clone();
         let voters = self.control.status().voters;
-        let stalled = listable(self.stalled(), &listed, &voters, |id| self.is_seen(id));
+        let stalled = listable(self.stalled(), &listed, &voters, |id| self.is_working(id));
         if stalled == listed || self.catalog().is_outdated() {
             return Ok(());
         }
@@ -113,6 +113,7 @@ mod tests {
 
     #[test]
     fn members_are_listed_only_while_the_other_voters_are_a_majority() {
+        const ON_PROBATION: MemberId = 8;
         const DOWN: MemberId = 9;
         let set = |ids: Vec<MemberId>| BTreeSet::from_iter(ids);
 
@@ -122,9 +123,11 @@ mod tests {
             ("a learner", vec![1, 2], vec![], vec![3], vec![3]),
             ("another is down", vec![1, 2, DOWN], vec![], vec![2], vec![]),
             ("a second of three", vec![1, 2, 3], vec![2], vec![2, 3], vec![2]),
+            ("another is on probation", vec![1, 2, 8], vec![8], vec![2, 8], vec![2, 8]),
             ("a recovery", vec![1, 2], vec![3], vec![2], vec![]),
         ] {
-            let found = listable(set(stalled), &set(listed), &set(voters), |id| id != DOWN);
+            let is_working = |id| id == ON_PROBATION || (id != DOWN && !stalled.contains(&id));
+            let found = listable(set(stalled.clone()), &set(listed), &set(voters), is_working);
             assert_eq!(found, set(expected), "{case}");
         }
     }
