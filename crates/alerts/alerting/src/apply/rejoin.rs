@@ -263,10 +263,8 @@ impl Alerting {
         let concurrent = self.concurrent(key, &theirs, fork);
 
         let sides_differ = concurrent.is_some_and(|ours| match comparison {
-            // A receiver that deduplicates drops the second copy of a recovery, even if a page has arrived in between.
-            Comparison::LastState => {
-                ours.level != theirs.level || (ours.level == Level::Ok && ours.time == theirs.time)
-            }
+            // A receiver that deduplicates drops the second copy of an event, even if another level has arrived in between.
+            Comparison::LastState => ours.level != theirs.level || ours.time == theirs.time,
             Comparison::History => (ours.level, ours.history) != (theirs.level, theirs.history),
         });
 

@@ -350,24 +350,24 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
     assert!(!side.member.catalog.is_rejoining(2));
 }
 
-/// Merges the last notifications (level and history) of isolated members. Returns the level that the receiver may have, while
+/// Merges the last notifications (level and age) of isolated members. Returns the level that the receiver may have, while
 /// the alert is critical.
-fn known_after_merges(last: &[(Level, u64)]) -> Level {
+fn known_after_merges(last: &[(Level, i64)]) -> Level {
     let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
     let state = side.member.catalog.alerting().clone();
     let fork = state.revision;
     let alert = state.topics.latest("cpu", "a").unwrap();
 
     let key = state.log.key("cpu", "direct", &"a".into()).unwrap();
-    for (member, &(level, history)) in (2..).zip(last) {
+    for (member, &(level, age)) in (2..).zip(last) {
         let sent = Some(LastDelivery {
             level,
-            time: alert.state.time,
+            time: alert.state.time - age,
             at: 0,
             index: fork + 1,
             member,
             isolated: false,
-            history,
+            history: member,
         });
         let entries = vec![(key.clone(), LogEntry { sent, ..LogEntry::default() })];
         let reports =
@@ -380,13 +380,13 @@ fn known_after_merges(last: &[(Level, u64)]) -> Level {
 
 #[test]
 fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_another_level() {
-    assert_eq!(known_after_merges(&[(Ok, 1), (Critical, 2), (Critical, 2)]), Ok);
+    assert_eq!(known_after_merges(&[(Ok, 2), (Critical, 1), (Critical, 0)]), Ok);
 }
 
 #[test]
-fn a_receiver_is_uncertain_when_two_sides_reached_the_same_level_in_different_ways() {
-    assert_eq!(known_after_merges(&[(Critical, 1), (Critical, 2)]), Ok);
-    assert_eq!(known_after_merges(&[(Critical, 1), (Critical, 1)]), Critical);
+fn a_receiver_is_uncertain_when_it_may_have_dropped_the_last_event_as_a_duplicate() {
+    assert_eq!(known_after_merges(&[(Critical, 0), (Critical, 0)]), Ok);
+    assert_eq!(known_after_merges(&[(Critical, 1), (Critical, 0)]), Critical);
 }
 
 #[test]
