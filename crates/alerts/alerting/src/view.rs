@@ -17,13 +17,12 @@ const CURRENT_FOR: Time = 10 * SECOND;
 /// An observation that no other has followed for so long comes from a source that reports rarely, and counts again.
 const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
 
-/// How long past events are kept for the case that the view becomes full.
-const WAIT_MAX: Time = 300 * SECOND;
-
 #[derive(Clone, Debug, Default)]
 pub struct PartialView {
     /// The last command that was applied with a full view.
     pub since: u64,
+    /// Its writers are known to use other members too, or to have left. Until then it may still turn out to have all points.
+    pub is_proven: bool,
     /// The tasks and names of the alert nodes whose input missing points distort, such as deadmen.
     pub counting_nodes: BTreeSet<(Name, Name)>,
 }
@@ -87,6 +86,11 @@ impl Alerting {
         self.holds.changed.insert(Hold::Unconfirmed);
     }
 
+    /// Whether a firing alert may have ended long ago, because this member's writers have left since its last report.
+    pub fn has_lost_track_of(&self, topic: &Name, id: &str) -> bool {
+        self.partial_view.is_some() && !self.observations.contains_key(&(topic.clone(), id.into()))
+    }
+
     /// The hold of a partial view on an alert, for a receiver that has the level `has` of it.
     pub(crate) fn view_hold(
         &self,
@@ -123,7 +127,7 @@ impl Alerting {
 
     /// `None` with a full view, in which all queued events are sent.
     pub fn select_queued(&self, now: Time) -> Option<QueueSelection> {
-        self.partial_view.as_ref()?;
+        let view = self.partial_view.as_ref()?;
 
         let mut queues: BTreeMap<GroupKey, Vec<Delivery>> = BTreeMap::new();
         for delivery in self.outbox.deliveries.keys().filter_map(|id| self.outbox.delivery(*id)) {
@@ -136,21 +140,25 @@ impl Alerting {
 
         let mut selection = QueueSelection::default();
         for queue in queues.values() {
-            self.select_of_alert(queue, now, &mut selection);
+            self.select_of_alert(view, queue, now, &mut selection);
         }
         Some(selection)
     }
 
-    fn select_of_alert(&self, queue: &[Delivery], now: Time, selection: &mut QueueSelection) {
+    fn select_of_alert(
+        &self,
+        view: &PartialView,
+        queue: &[Delivery],
+        now: Time,
+        selection: &mut QueueSelection,
+    ) {
         let mut sendable = Vec::new();
         let mut obsolete = Vec::new();
         for (later_events, delivery) in queue.iter().rev().enumerate() {
             let is_past = later_events > 0 && self.raised_alert(delivery).is_none();
-            let has_waited = now.saturating_sub(delivery.created) > WAIT_MAX;
-
             if self.may_send_event(delivery, now) {
                 sendable.push(delivery.id);
-            } else if !sendable.is_empty() || (is_past && has_waited) {
+            } else if !sendable.is_empty() || (is_past && view.is_proven) {
                 obsolete.push(delivery.id);
             }
         }
@@ -164,6 +172,15 @@ impl Alerting {
     pub(crate) fn may_send_event(&self, delivery: &Delivery, now: Time) -> bool {
         let Some(view) = &self.partial_view else { return true };
         if !raises_level(delivery) || view.counts(&delivery.event.task, &delivery.event.node) {
+            return false;
+        }
+
+        // A writer's retry can repeat old points, and with them a change that the receiver already has.
+        let sent = self.key_of(delivery).and_then(|key| self.log.get(&key).sent);
+        let state = &delivery.event.state;
+        if delivery.event.via.is_empty()
+            && sent.is_some_and(|sent| sent.level == state.level && sent.time >= state.time)
+        {
             return false;
         }
 

@@ -12,7 +12,7 @@ use store::Log;
 const SECOND: Time = 1_000_000_000;
 
 /// Limits on the part of the log that is read for a baseline, and on the series that it keeps of each shard.
-const BASELINE_BYTES_MAX: u64 = 32 << 20;
+const BASELINE_BYTES_MAX: u64 = 64 << 20;
 const SAMPLE_MAX: usize = 2048;
 
 /// A series is regular if it has this many writes, over at least a second.
@@ -78,6 +78,10 @@ pub struct Census {
 impl Census {
     pub fn is_mostly_complete(self) -> bool {
         self.complete > self.shared + self.overdue + self.unjudged
+    }
+
+    pub fn is_mostly_incomplete(self) -> bool {
+        self.shared + self.overdue > self.complete + self.unjudged
     }
 
     pub fn is_mostly_shared(self) -> bool {

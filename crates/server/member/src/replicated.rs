@@ -286,8 +286,11 @@ impl ReplicatedState {
     }
 
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
-    pub fn follow_observations(&self, gets_points: bool) {
+    pub fn follow_observations(&self, gets_points: bool, is_proven: bool) {
         let mut catalog = self.catalog.write();
+        if let Some(view) = &mut catalog.alerting_mut().partial_view {
+            view.is_proven = is_proven;
+        }
         catalog.alerting_mut().age_observations(self.notifier.clock.wall(), gets_points);
         self.notifier.collect(&mut catalog);
         drop(catalog);

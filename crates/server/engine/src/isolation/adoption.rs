@@ -30,7 +30,10 @@ impl Engine {
             let is_adopted = match evidence.get(&(source.task.clone(), source.node.clone())) {
                 Some(Evidence::Query) => alert.level() != level,
                 // The cluster's own period may end a moment later. A lower level may only reflect this member's share.
-                Some(Evidence::Period) => alert.level() > level,
+                Some(Evidence::Period) => {
+                    alert.level() > level
+                        && !isolated.catalog().alerting().has_lost_track_of(&topic, &alert.state.id)
+                }
                 Some(Evidence::Point | Evidence::Count) | None => false,
             };
             if is_adopted {

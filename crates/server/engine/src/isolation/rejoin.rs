@@ -54,10 +54,14 @@ impl Engine {
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
 
         // If this member has only ever had a share of the points, the others' deadmen have not missed any host.
-        let had_full_view =
-            isolated.catalog().alerting().partial_view.as_ref().is_none_or(|view| view.since > fork);
+        let may_have_own_hosts = isolated
+            .catalog()
+            .alerting()
+            .partial_view
+            .as_ref()
+            .is_none_or(|view| view.since > fork || !view.is_proven);
         let announce = || async move {
-            if had_full_view || !self.has_version_5() {
+            if may_have_own_hosts || !self.has_version_5() {
                 let gap = shard::clock::wall() - since * 1_000_000_000;
                 Backfilling(gap).announce(&self.host, &*self.membership).await;
             }

@@ -13,7 +13,7 @@ use model::{Name, Time};
 use pipeline::evidence::Evidence;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use store::{Batch, Family};
 use tokio::task::block_in_place;
 
@@ -21,6 +21,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Without a write for this long, the member's writers have left.
 const IDLE_AFTER: Time = 60_000_000_000;
+
+/// Writers that use this member have been waiting for it, and retry within this time.
+const FIRST_WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// This key exists while the view is full. A single server does not otherwise use the Raft family.
 const FULL_VIEW: &[u8] = b"full-view";
@@ -31,6 +34,7 @@ struct ViewMonitor {
     membership: Arc<dyn Membership>,
     cluster: Arc<dyn Membership>,
     coverage: Coverage,
+    started: Instant,
 }
 
 /// Gives an isolated engine its first view, and keeps it up to date until that engine is closed.
@@ -50,8 +54,13 @@ pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(
 
     if !isolated.options().is_quiet() {
         let coverage = Coverage::new(baseline, &host.recovery.log, host.options.shards);
-        let monitor =
-            ViewMonitor { host: host.clone(), membership: isolated.membership.clone(), cluster, coverage };
+        let monitor = ViewMonitor {
+            host: host.clone(),
+            membership: isolated.membership.clone(),
+            cluster,
+            coverage,
+            started: Instant::now(),
+        };
         monitor.update_view()?;
         host.spawn(monitor.run());
     }
@@ -72,7 +81,7 @@ pub(super) fn evidence(host: &Host) -> BTreeMap<(Name, Name), Evidence> {
 fn partial_view(host: &Host, since: u64) -> PartialView {
     let mut nodes = evidence(host);
     nodes.retain(|_, evidence| *evidence == Evidence::Count);
-    PartialView { since, counting_nodes: nodes.into_keys().collect() }
+    PartialView { since, is_proven: false, counting_nodes: nodes.into_keys().collect() }
 }
 
 impl ViewMonitor {
@@ -98,8 +107,11 @@ impl ViewMonitor {
         let drop = |id| self.membership.change(Command::DropDelivery { id, reason: DropReason::Removed });
         futures::future::try_join_all(selection.obsolete.into_iter().map(drop)).await?;
 
-        let gets_points = self.coverage.written_at.is_some_and(|at| clock.now() - at < IDLE_AFTER);
-        block_in_place(|| self.host.replicated.follow_observations(gets_points));
+        let now = clock.now();
+        let gets_points = self.coverage.written_at.is_some_and(|at| now - at < IDLE_AFTER);
+        let has_no_writers = !gets_points && self.started.elapsed() >= FIRST_WRITE_TIMEOUT;
+        let is_proven = has_no_writers || self.coverage.census(now).is_mostly_incomplete();
+        block_in_place(|| self.host.replicated.follow_observations(gets_points, is_proven));
         Ok(())
     }
 
@@ -132,7 +144,7 @@ impl ViewMonitor {
         let has_quorum = self.cluster.lost().is_none();
         if has_quorum {
             // During a rejoin, a proxy moves the writers to the other members.
-            return was_full && census.overdue + census.shared <= census.complete + census.unjudged;
+            return was_full && !census.is_mostly_incomplete();
         }
 
         if self.cluster.is_last_running() {

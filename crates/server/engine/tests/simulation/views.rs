@@ -149,6 +149,22 @@ fn a_member_with_a_share_of_the_points_sends_one_duplicate_of_each_new_incident(
 }
 
 #[test]
+fn a_retry_that_repeats_old_points_is_no_new_incident() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        let lines = point("m", "h0", OK, fleet.second + 1) + &point("m", "h0", CRITICAL, fleet.second + 2);
+        for attempt in ["first", "second"] {
+            write_lines(&fleet.scene.client(3), attempt.into(), lines.clone()).await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+        }
+
+        assert_eq!(fleet.provisional("script"), ["h0 CRITICAL"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
 fn the_end_of_a_silence_pages_only_after_a_later_point() {
     super::scene(async || {
         let mut fleet = Fleet::open().await;

@@ -24,7 +24,7 @@ use crate::dimensions::go_round;
 use crate::edge::{EdgeKind, Flow, Mark};
 use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, TimeOrder};
 use crate::properties;
 use model::{Name, Origin, Time, Value};
 use std::collections::BTreeSet;
@@ -127,6 +127,10 @@ impl Definition for Join {
             return input;
         }
         input.delayed_up_to(parent_timeout(parents, self.idle_timeout, self.tolerance))
+    }
+
+    fn time_order(&self) -> TimeOrder {
+        TimeOrder::Deferred
     }
 
     fn validate(&self, parents: usize) -> Result<(), String> {
