@@ -11,7 +11,7 @@
 #        prerequisites.sh lint             also for the linters (tool.py pins their versions)
 #        prerequisites.sh release          also for `make release`: rpmbuild, Helm and a portable compiler
 #        prerequisites.sh test             also for `make test-integration`
-#        prerequisites.sh test-all         also for `make test-all`: Docker, Kubernetes, Helm, Terraform and moto
+#        prerequisites.sh test-all         also for `make test-all`: Docker, HAProxy, Kubernetes, Helm, Terraform and moto
 #        prerequisites.sh missing [ROOT]   only prints the packages that a build misses; libraries are
 #                                          looked for below ROOT
 set -eu
@@ -128,6 +128,7 @@ if [ "$mode" = test-all ]; then
         PATH="$PATH:/usr/sbin:/sbin" command -v iptables >/dev/null 2>&1 || wanted="$wanted iptables"
     fi
     PATH="$PATH:/usr/sbin:/sbin" command -v ip >/dev/null 2>&1 || wanted="$wanted iproute2"
+    PATH="$PATH:/usr/sbin:/sbin" command -v haproxy >/dev/null 2>&1 || wanted="$wanted haproxy"
     command -v aws >/dev/null 2>&1 || wanted="$wanted awscli"
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null 2>&1 || wanted="$wanted docker-compose"
 fi
@@ -211,7 +212,7 @@ for package in $wanted; do
         echo "Continuing without the optional package $package." >&2
     # Debian starts these as services. The tests start their own.
     case "$package" in
-        influxdb | mosquitto | prometheus | prometheus-alertmanager | prometheus-node-exporter) $sudo systemctl disable --now "$package" 2>/dev/null || true ;;
+        haproxy | influxdb | mosquitto | prometheus | prometheus-alertmanager | prometheus-node-exporter) $sudo systemctl disable --now "$package" 2>/dev/null || true ;;
         collectd-core) $sudo systemctl disable --now collectd 2>/dev/null || true ;;
         snmptrapd) $sudo systemctl disable --now snmptrapd.socket snmptrapd 2>/dev/null || true ;;
     esac

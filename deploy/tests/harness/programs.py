@@ -17,8 +17,8 @@ PATH = f"{os.environ['PATH']}:/usr/sbin:/sbin"
 @cache
 def binaries() -> Path:
     """The directory with kapacitord and the other programs of the debug build."""
-    if directory := os.environ.get("FARAD_BINARIES"):
-        return Path(directory)
+    if directory := os.environ.get("FARAD_BINARIES") or os.environ.get("FARAD_BIN"):
+        return Path(directory).resolve()
     command = ["cargo", "metadata", "--format-version", "1", "--no-deps"]
     return Path(json.loads(subprocess.check_output(command, cwd=REPOSITORY))["target_directory"]) / "debug"
 

@@ -121,6 +121,9 @@ RULES = [
     # These start a Docker engine, which changes the network devices and firewall rules of the machine.
     Rule("cluster-tests/docker::*", Suite.LONG, exclusive=True),
     Rule("exporter/*::containers::*", Suite.LONG, exclusive=True),
+    # HAProxy's checks and the soak's rules run on real timers, which other tests must not starve.
+    Rule("deploy/tests/test_proxy.py::*", Suite.LONG, exclusive=True),
+    Rule("deploy/tests/test_proxy_soak.py::*", Suite.LONG, exclusive=True),
     # These need large downloads: a current Alertmanager, Terraform, moto and Kubernetes.
     Rule("cluster-tests/alertmanager/*", Suite.LONG),
     Rule("deploy/tests/test_aws.py::*", Suite.LONG),

@@ -68,7 +68,7 @@ resource "aws_lb_target_group" "api" {
 
   health_check {
     protocol            = var.load_balancer.https ? "HTTPS" : "HTTP"
-    path                = "/ready"
+    path                = var.load_balancer.prefer_quorum ? "/ready?quorum=true" : "/ready"
     interval            = 5
     timeout             = 4
     healthy_threshold   = 2
@@ -77,6 +77,11 @@ resource "aws_lb_target_group" "api" {
 
   lifecycle {
     create_before_destroy = true
+
+    precondition {
+      condition     = !var.load_balancer.prefer_quorum || length(regexall("ELB", var.health_check_type)) == 0
+      error_message = "With prefer_quorum, the health_check_type \"ELB\" would replace the last survivor and discard its data."
+    }
   }
 }
 

@@ -137,11 +137,12 @@ variable "tags" {
 }
 
 variable "load_balancer" {
-  description = "Adds an internal Network Load Balancer for the API. Set https if the members use it. It needs at most one subnet in each zone."
+  description = "Adds an internal Network Load Balancer for the API. Set https if the members use it, and prefer_quorum to avoid members without quorum. It needs at most one subnet in each zone."
   type = object({
     allowed_cidr_blocks = list(string)
     port                = optional(number, 9092)
     https               = optional(bool, false)
+    prefer_quorum       = optional(bool, false)
     subnet_ids          = optional(list(string))
   })
   default = null

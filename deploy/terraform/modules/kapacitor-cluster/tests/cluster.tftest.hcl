@@ -192,6 +192,30 @@ run "zone_without_the_instance_type" {
   }
 }
 
+run "load_balancer_prefers_quorum" {
+  command = plan
+
+  variables {
+    load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"], prefer_quorum = true }
+  }
+
+  assert {
+    condition     = aws_lb_target_group.api[0].health_check[0].path == "/ready?quorum=true"
+    error_message = "The load balancer must avoid members without quorum."
+  }
+}
+
+run "lack_of_quorum_replaces_no_instance" {
+  command = plan
+
+  variables {
+    load_balancer     = { allowed_cidr_blocks = ["10.0.0.0/8"], prefer_quorum = true }
+    health_check_type = "ELB"
+  }
+
+  expect_failures = [aws_lb_target_group.api]
+}
+
 run "load_balancer_and_volumes" {
   command = plan
 
