@@ -21,6 +21,8 @@ const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
 pub struct PartialView {
     /// The last command that was applied with a full view.
     pub since: u64,
+    /// When the view began.
+    pub began: Time,
     /// Its writers are known to use other members too, or to have left. Until then it may still turn out to have all points.
     pub is_proven: bool,
     /// The tasks and names of the alert nodes whose input missing points distort, such as deadmen.
@@ -139,10 +141,25 @@ impl Alerting {
         }
 
         let mut selection = QueueSelection::default();
-        for queue in queues.values() {
-            self.select_of_alert(view, queue, now, &mut selection);
+        for (key, queue) in &queues {
+            if let [old, repeated, ..] = &queue[..]
+                && self.is_repeated_by_old_point(key, old, repeated)
+            {
+                selection.obsolete.extend([old.id, repeated.id]);
+            } else {
+                self.select_of_alert(view, queue, now, &mut selection);
+            }
         }
         Some(selection)
+    }
+
+    /// Writes that have waited for the isolation can arrive out of order, or twice. An old point then ends a level that the
+    /// receiver has, and the next one raises it again.
+    fn is_repeated_by_old_point(&self, key: &GroupKey, old: &Delivery, repeated: &Delivery) -> bool {
+        let Some(sent) = self.log.get(key).sent else { return false };
+        old.event.state.time < sent.time
+            && repeated.event.state.level == sent.level
+            && repeated.event.via.is_empty()
     }
 
     fn select_of_alert(
@@ -172,15 +189,6 @@ impl Alerting {
     pub(crate) fn may_send_event(&self, delivery: &Delivery, now: Time) -> bool {
         let Some(view) = &self.partial_view else { return true };
         if !raises_level(delivery) || view.counts(&delivery.event.task, &delivery.event.node) {
-            return false;
-        }
-
-        // A writer's retry can repeat old points, and with them a change that the receiver already has.
-        let sent = self.key_of(delivery).and_then(|key| self.log.get(&key).sent);
-        let state = &delivery.event.state;
-        if delivery.event.via.is_empty()
-            && sent.is_some_and(|sent| sent.level == state.level && sent.time >= state.time)
-        {
             return false;
         }
 

@@ -30,6 +30,8 @@ schemas! {
         fields: Vec<String>,
         /// Objects to leave out at the beginning
         offset: u32,
+        /// Ready only with quorum
+        quorum: bool,
         /// Longest list
         limit: u32,
         /// How the script is written

@@ -81,7 +81,12 @@ pub(super) fn evidence(host: &Host) -> BTreeMap<(Name, Name), Evidence> {
 fn partial_view(host: &Host, since: u64) -> PartialView {
     let mut nodes = evidence(host);
     nodes.retain(|_, evidence| *evidence == Evidence::Count);
-    PartialView { since, is_proven: false, counting_nodes: nodes.into_keys().collect() }
+    PartialView {
+        since,
+        began: host.recovery.clock.wall(),
+        is_proven: false,
+        counting_nodes: nodes.into_keys().collect(),
+    }
 }
 
 impl ViewMonitor {
@@ -141,17 +146,16 @@ impl ViewMonitor {
 
     fn is_full(&self, was_full: bool) -> bool {
         let census = self.coverage.census(self.host.recovery.clock.now());
-        let has_quorum = self.cluster.lost().is_none();
-        if has_quorum {
-            // During a rejoin, a proxy moves the writers to the other members.
-            return was_full && !census.is_mostly_incomplete();
-        }
-
         if self.cluster.is_last_running() {
             return true;
         }
+        if !was_full {
+            return census.is_mostly_complete();
+        }
 
-        // Silence does not end a full view: it is what deadmen must report.
-        if was_full { !census.is_mostly_shared() } else { census.is_mostly_complete() }
+        // Silence is what deadmen must report, so it does not end a full view. During a rejoin it does, because a proxy then moves
+        // the writers to the other members.
+        let is_rejoining = self.cluster.lost().is_none();
+        if is_rejoining { !census.is_mostly_incomplete() } else { !census.is_mostly_shared() }
     }
 }

@@ -186,7 +186,13 @@ fn current_alerts<'a>(
 
         let listed = entry.listed_alert(id);
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
-            state.view_hold(HoldScope::GroupPlan, &key.topic, alert, notified_level(alert, listed), now)
+            state.view_hold(
+                HoldScope::GroupPlan,
+                &key.topic,
+                alert,
+                notified_level(state, alert, listed),
+                now,
+            )
         });
         alerts.insert(id, CurrentAlert { key, alert, labels, hold, listed });
     }
@@ -194,11 +200,13 @@ fn current_alerts<'a>(
 }
 
 /// The level that a receiver has of an alert's present occurrence. Each level is listed under labels of its own.
-fn notified_level(alert: &Alert, listed: Option<&ListedAlert>) -> Level {
-    match listed {
-        Some(listed) if listed.is_confirmed && listed.alert.starts >= alert.starts() => listed.alert.level,
-        _ => Level::Ok,
-    }
+fn notified_level(state: &Alerting, alert: &Alert, listed: Option<&ListedAlert>) -> Level {
+    let Some(listed) = listed else { return Level::Ok };
+
+    // A doubt about an older alert is left to the cluster. A doubt about this member's own attempt needs a retry.
+    let is_inherited = state.partial_view.as_ref().is_some_and(|view| alert.phase.since < view.began);
+    let has_occurrence = listed.is_confirmed && listed.alert.starts >= alert.starts();
+    if has_occurrence || is_inherited { listed.alert.level } else { Level::Ok }
 }
 
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, now: Time) -> Fate<'a> {
