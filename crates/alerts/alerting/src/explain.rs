@@ -27,7 +27,7 @@ pub struct ReceiverExplanation<'a> {
     pub sent: Option<LastDelivery>,
     pub reason: Reason,
     pub hold: Option<Hold>,
-    /// Whether it lacks the alert's level, and its queue does not have that either.
+    /// Whether it lacks the alert's level, and its queue will not deliver that either.
     pub is_behind: bool,
     /// When the next notification is due.
     pub due: Option<Time>,
@@ -116,7 +116,11 @@ impl Alerting {
                 }
 
                 let mut receiver = self.explain_group(name, handler, group, alert, now);
-                receiver.hold = hold.clone().or_else(|| self.route_hold(&definition.timing, now));
+                let is_waiting = receiver.reason == Reason::Held && has != Some(alert.level());
+                let unconfirmed =
+                    receiver.hold.take().filter(|hold| is_waiting && *hold == Hold::Unconfirmed);
+                receiver.hold =
+                    hold.clone().or_else(|| self.route_hold(&definition.timing, now)).or(unconfirmed);
                 if receiver.hold.is_some() {
                     receiver.reason = Reason::Held;
                     receiver.due = None;
@@ -162,11 +166,17 @@ impl Alerting {
             Action::Record(_) | Action::Nothing => None,
         };
 
+        let lacks_level =
+            self.expected_level(&key, alert.level()).is_some_and(|level| level != alert.level());
+        let waits_for_view =
+            self.queued(&key).next_back().is_some_and(|last| !self.may_send_event(&last, now));
+        plan.holds.extend(waits_for_view.then_some(Hold::Unconfirmed));
+
         ReceiverExplanation {
             sent: self.log.get(&key).sent,
             reason: plan.reason,
             hold: plan.holds.pop(),
-            is_behind: self.expected_level(&key, alert.level()).is_some_and(|level| level != alert.level()),
+            is_behind: lacks_level || waits_for_view,
             due,
             pending: self.pending(&key, handler, alert.level()),
             ..idle

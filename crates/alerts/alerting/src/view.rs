@@ -52,9 +52,16 @@ impl PartialView {
         self.counting_nodes.contains(&(task.clone(), node.clone()))
     }
 
-    /// Whether missing points may have caused an alert's state.
-    pub(crate) fn distorts(&self, alert: &Alert) -> bool {
-        alert.revision > self.since && self.counts(&alert.source.task, &alert.source.node)
+    /// Whether the cluster needs no report of an alert that this member has sent to no handler. Each report holds the cluster's own
+    /// notifications of that alert until the backfill has caught up with it.
+    pub(crate) fn omits(&self, alert: &Alert, is_routed: bool) -> bool {
+        if alert.revision <= self.since || alert.source.task.is_empty() || alert.ack.is_some() {
+            return false;
+        }
+
+        // A recovery keeps a cluster that had no quorum from reminding of the alert.
+        self.counts(&alert.source.task, &alert.source.node)
+            || (self.is_proven && alert.is_firing() && !is_routed)
     }
 }
 
@@ -86,6 +93,11 @@ impl Alerting {
             self.observations.retain(|_, observation| is_current(observation.at, now));
         }
         self.holds.changed.insert(Hold::Unconfirmed);
+    }
+
+    /// Whether this member's view has been partial throughout its isolation, and not only because that was short.
+    pub fn has_had_only_a_share(&self) -> bool {
+        self.partial_view.as_ref().is_some_and(|view| view.is_proven && Some(view.since) == self.rejoins.fork)
     }
 
     /// Whether a firing alert may have ended long ago, because this member's writers have left since its last report.
@@ -188,7 +200,7 @@ impl Alerting {
 
     pub(crate) fn may_send_event(&self, delivery: &Delivery, now: Time) -> bool {
         let Some(view) = &self.partial_view else { return true };
-        if !raises_level(delivery) || view.counts(&delivery.event.task, &delivery.event.node) {
+        if !self.raises_level(delivery) || view.counts(&delivery.event.task, &delivery.event.node) {
             return false;
         }
 
@@ -196,22 +208,29 @@ impl Alerting {
         is_current(delivery.created, now) || self.raised_alert(delivery).is_some_and(is_observed)
     }
 
+    fn raises_level(&self, delivery: &Delivery) -> bool {
+        let level = delivery.event.state.level;
+        let is_summary = !delivery.event.via.is_empty();
+        if is_summary {
+            // It reports new alerts without a change of its own level.
+            return level != Level::Ok;
+        }
+
+        // A lower level opens the incident if the higher one has never arrived.
+        let sent = self.key_of(delivery).and_then(|key| self.log.get(&key).sent);
+        let has = delivery.previous_level.min(sent.map_or(Level::Ok, |sent| sent.level));
+        level != delivery.previous_level && level > has
+    }
+
     /// The alert that an event has raised to its present level.
     fn raised_alert(&self, delivery: &Delivery) -> Option<&Alert> {
         let state = &delivery.event.state;
         let alert = self.topics.alert(&delivery.topic, &state.id, &delivery.event.task)?;
         let is_present = alert.level() == state.level && alert.phase.event_time <= state.time;
-        (is_present && raises_level(delivery)).then_some(alert)
+        (is_present && self.raises_level(delivery)).then_some(alert)
     }
 }
 
 fn is_current(observed: Time, now: Time) -> bool {
     now.abs_diff(observed) <= CURRENT_FOR.unsigned_abs()
-}
-
-/// A summary reports new alerts without a change of its own level.
-fn raises_level(delivery: &Delivery) -> bool {
-    let is_summary = !delivery.event.via.is_empty();
-    let before = if is_summary { Level::Ok } else { delivery.previous_level };
-    delivery.event.state.level > before
 }

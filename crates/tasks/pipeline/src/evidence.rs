@@ -1,6 +1,6 @@
 //! What the level of an alert node rests on. That decides what it is worth in a member that gets only some of the points.
 
-use crate::graph::GraphNode;
+use crate::graph::{Graph, GraphNode};
 use crate::nodes::alert::Alert;
 use crate::task::Task;
 use model::Name;
@@ -10,7 +10,7 @@ use model::Name;
 pub enum Evidence {
     /// The latest point.
     Point,
-    /// The values of a period, of which any share is a fair sample.
+    /// The values of a period, of which a share is a sample.
     Period,
     /// Counts, sums or the distance between points. Missing points distort them.
     Count,
@@ -32,20 +32,25 @@ impl Evidence {
     }
 }
 
+/// The evidence of each alert node, with the node's index.
+pub(crate) fn of_alerts(graph: &Graph) -> Vec<(usize, Evidence)> {
+    let mut of_nodes: Vec<Evidence> = Vec::new();
+    let mut of_alerts = Vec::new();
+    for (at, node) in graph.nodes.iter().enumerate() {
+        let above = node.parents.iter().map(|parent| of_nodes[*parent]);
+        let evidence = above.fold(Evidence::of(node), Evidence::max);
+        of_nodes.push(evidence);
+
+        if node.downcast::<Alert>().is_some() {
+            of_alerts.push((at, evidence));
+        }
+    }
+    of_alerts
+}
+
 impl Task {
     /// The evidence of each alert node, with the node's name.
     pub fn evidence(&self) -> Vec<(Name, Evidence)> {
-        let mut of_nodes: Vec<Evidence> = Vec::new();
-        let mut of_alerts = Vec::new();
-        for (node, name) in self.graph.nodes.iter().zip(&self.names) {
-            let above = node.parents.iter().map(|parent| of_nodes[*parent]);
-            let evidence = above.fold(Evidence::of(node), Evidence::max);
-            of_nodes.push(evidence);
-
-            if node.downcast::<Alert>().is_some() {
-                of_alerts.push((name.clone(), evidence));
-            }
-        }
-        of_alerts
+        of_alerts(&self.graph).into_iter().map(|(at, evidence)| (self.names[at].clone(), evidence)).collect()
     }
 }

@@ -204,6 +204,8 @@ pub enum Timeliness {
     Live,
     /// A member accepted them while it was isolated.
     Backfilled,
+    /// Backfilled by a member that had only a share of their series. Other shares may follow.
+    Share,
     /// Backfilled, after newer points of their series.
     Overtaken,
 }

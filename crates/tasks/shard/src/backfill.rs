@@ -13,6 +13,9 @@ pub const MARKS_VERSION: u32 = 5;
 /// The name of the mark that every backfilled write has. Its range of lines is empty, and starts at the number of its [`Source`].
 const BACKFILLED: u64 = 0x4241_434b_0000_0000;
 
+/// The name of a further mark without lines: the member had only a share of the points of its series.
+const SHARE: u64 = BACKFILLED - 1;
+
 /// Bounds the bytes that marks add to an entry. The last range also covers the lines between any further ones.
 const RANGES_MAX: usize = 1 << 14;
 
@@ -44,8 +47,17 @@ impl Source {
     }
 }
 
+/// Adds to the mark of a backfilled write that its member had a partial view.
+pub fn mark_share(entry: &mut Entry) {
+    entry.named.push(NamedWrite { name: SHARE, ordinals: 0..0 });
+}
+
+pub(crate) fn is_share(entry: &Entry) -> bool {
+    entry.named.iter().any(|write| write.name == SHARE)
+}
+
 pub(crate) fn is_mark(write: &NamedWrite) -> bool {
-    write.name == BACKFILLED || OVERTAKEN.contains(&write.name)
+    matches!(write.name, BACKFILLED | SHARE) || OVERTAKEN.contains(&write.name)
 }
 
 /// Moves the points that are marked as overtaken to an entry of their own.

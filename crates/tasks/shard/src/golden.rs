@@ -89,6 +89,9 @@ fn backfill(samples: &mut Samples) {
 
     let header = Header { sender: 7, number: 8, chain: Chain::begin(9).next() };
     samples.bytes("backfilled points entry", &header.encode(&entry));
+
+    crate::backfill::mark_share(&mut entry);
+    samples.bytes("backfilled share of points", &header.encode(&entry));
 }
 
 fn checkpoint(samples: &mut Samples) {

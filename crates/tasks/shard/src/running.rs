@@ -1,6 +1,6 @@
 //! A shard that this member runs: its pipeline, and how the entries of its log change it.
 
-use crate::backfill::{Source, take_overtaken};
+use crate::backfill::{Source, is_share, take_overtaken};
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::Run;
@@ -263,7 +263,8 @@ impl RunningShard {
 
         let sections = if Source::of_entry(&entry).is_some() {
             let overtaken = take_overtaken(&mut entry);
-            vec![(overtaken, Timeliness::Overtaken), (entry, Timeliness::Backfilled)]
+            let timeliness = if is_share(&entry) { Timeliness::Share } else { Timeliness::Backfilled };
+            vec![(overtaken, Timeliness::Overtaken), (entry, timeliness)]
         } else {
             vec![(entry, Timeliness::Live)]
         };

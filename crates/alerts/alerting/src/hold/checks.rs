@@ -63,7 +63,7 @@ impl Alerting {
             }
             HoldScope::Tree => hold_in(HoldScope::Topic).or_else(|| check.inhibition_rule()),
             HoldScope::HandlerPlan if !alert.is_firing() => check.unfinished_rejoin(),
-            HoldScope::HandlerPlan => check.unfinished_rejoin().or_else(|| hold_in(HoldScope::Topic)),
+            HoldScope::HandlerPlan => check.missing_backfill().or_else(|| hold_in(HoldScope::Topic)),
             HoldScope::GroupPlan => check.missing_backfill().or_else(|| hold_in(HoldScope::Tree)),
             HoldScope::Timer => check.stopped_task().or_else(|| check.unreported_in_isolation()),
         }
@@ -92,6 +92,11 @@ impl Alerting {
     pub(crate) fn recovery_hold(&self, key: &AlertKey) -> Option<Hold> {
         let lacks_points = self.partial_view.is_some() || self.awaits_backfill(&key.topic, &key.id);
         lacks_points.then_some(Hold::Unconfirmed)
+    }
+
+    /// The hold on the correction of what an isolated member has sent. It waits for all backfills, so that one is enough.
+    pub(crate) fn correction_hold(&self, topic: &str, alert: &Alert) -> Option<Hold> {
+        HoldCheck { state: self, topic, alert, now: self.clock }.unfinished_rejoin()
     }
 
     /// The silence that covers an alert, even if another hold comes first.

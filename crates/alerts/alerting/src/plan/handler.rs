@@ -1,7 +1,7 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
 use super::{Action, Context, Plan, PlannedNotification, Reason};
-use crate::log::{GroupKey, LogEntry};
+use crate::log::{GroupKey, KnownLevel, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::subscription::{DeliveryMode, Subscription};
@@ -48,6 +48,11 @@ pub(super) fn plan(
         return Plan::nothing(Reason::UpToDate);
     }
 
+    let is_correction =
+        entry.sent.is_some_and(|sent| sent.isolated) || matches!(entry.has, KnownLevel::Unknown(_));
+    if is_correction && let Some(hold) = state.correction_hold(topic, alert) {
+        return Plan::held(hold);
+    }
     if let Some(hold) = state.hold(HoldScope::HandlerPlan, topic, alert, context.now) {
         return Plan::held(hold);
     }

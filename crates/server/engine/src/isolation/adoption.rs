@@ -21,8 +21,9 @@ impl Engine {
         for report in reports {
             let Report::Alert { topic, alert, .. } = report else { continue };
             let source = &alert.source;
-            let is_running = self.host.router.task(&source.task).is_some();
-            if !is_running || !notified.contains(&task_and_id(&alert)) {
+            let run_in = |engine: &Engine| engine.catalog().run(&source.task).map(|run| run.revision);
+            let is_edited = run_in(self) != run_in(isolated);
+            if is_edited || !notified.contains(&task_and_id(&alert)) {
                 continue;
             }
 

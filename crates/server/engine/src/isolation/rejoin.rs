@@ -54,12 +54,7 @@ impl Engine {
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
 
         // If this member has only ever had a share of the points, the others' deadmen have not missed any host.
-        let may_have_own_hosts = isolated
-            .catalog()
-            .alerting()
-            .partial_view
-            .as_ref()
-            .is_none_or(|view| view.since > fork || !view.is_proven);
+        let may_have_own_hosts = !isolated.catalog().alerting().has_had_only_a_share();
         let announce = || async move {
             if may_have_own_hosts || !self.has_version_5() {
                 let gap = shard::clock::wall() - since * 1_000_000_000;

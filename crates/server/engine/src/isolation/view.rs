@@ -28,6 +28,9 @@ const FIRST_WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 /// This key exists while the view is full. A single server does not otherwise use the Raft family.
 const FULL_VIEW: &[u8] = b"full-view";
 
+const PARTIAL_VIEW_MESSAGE: &str =
+    "this isolated member has a partial view: it only opens incidents and raises their levels";
+
 struct ViewMonitor {
     /// The isolated engine's host and membership.
     host: Arc<Host>,
@@ -62,6 +65,9 @@ pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(
             started: Instant::now(),
         };
         monitor.update_view()?;
+        if host.catalog().alerting().partial_view.is_some() {
+            tracing::warn!("{PARTIAL_VIEW_MESSAGE}");
+        }
         host.spawn(monitor.run());
     }
     Ok(())
@@ -128,15 +134,13 @@ impl ViewMonitor {
 
         let mut batch = Batch::new();
         if was_full {
-            tracing::warn!(
-                "this isolated member has a partial view: it only opens incidents and raises their levels"
-            );
+            tracing::warn!("{PARTIAL_VIEW_MESSAGE}");
             let applied = self.host.catalog().applied();
             self.host.replicated.set_partial_view(Some(partial_view(&self.host, applied)));
             batch.delete_prefix(Family::Raft, FULL_VIEW);
         } else {
             tracing::warn!(
-                "this isolated member has a full view: it also sends recoveries, reminders and deadman alerts"
+                "this isolated member has a full view: it also sends recoveries, reminders and deadman alerts, but keeps routed groups open"
             );
             self.host.replicated.set_partial_view(None);
             batch.put(Family::Raft, FULL_VIEW, Vec::new());

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-use test_engine::receivers::{CRITICAL, OK, alert_script, group_id, point, silence};
+use test_engine::receivers::{CRITICAL, OK, WARNING, alert_script, group_id, point, silence};
 use test_support::chance::Chance;
 use test_support::http::{Response, Server};
 use test_support::until_async;
@@ -86,6 +86,19 @@ impl Fleet {
         self.scene.on(3, async |engine| engine.has_partial_view()).await
     }
 
+    /// The handlers and integrations for which the third member explains that an alert is unconfirmed.
+    async fn waiting_receivers(&self, host: &'static str) -> Vec<String> {
+        let explain = async move |engine: std::sync::Arc<engine::Engine>| {
+            let isolated = engine.isolated_engine().unwrap();
+            let catalog = isolated.catalog();
+            let receivers =
+                catalog.alerting().explain(host, wall()).into_iter().flat_map(|topic| topic.receivers);
+            let waiting = receivers.filter(|receiver| receiver.hold == Some(alerting::Hold::Unconfirmed));
+            waiting.map(|receiver| receiver.handler.spec.id.to_string()).collect()
+        };
+        self.scene.on(3, explain).await
+    }
+
     /// What isolated members have sent to a receiver.
     fn provisional(&self, receiver: &str) -> Vec<String> {
         let mut accepted = self.scene.story.receivers.accepted(receiver);
@@ -134,6 +147,8 @@ fn a_member_with_a_share_of_the_points_sends_one_duplicate_of_each_new_incident(
         fleet.cut_off_third().await;
         fleet.set("h0", OK).set("h2", CRITICAL).run(DELAY.as_secs() * 2, IN_TURN).await;
         fleet.set("h2", OK).run(6, IN_TURN).await;
+        let waiting = fleet.waiting_receivers("h2").await;
+        assert!(waiting.contains(&"reminded".into()) && waiting.contains(&"webhook0".into()), "{waiting:?}");
         fleet.rejoin().await;
 
         assert_eq!(fleet.provisional("reminded"), ["h2 CRITICAL"]);
@@ -160,6 +175,46 @@ fn a_retry_that_repeats_old_points_is_no_new_incident() {
         }
 
         assert_eq!(fleet.provisional("script"), ["h0 CRITICAL"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_lower_level_opens_the_incident_if_the_higher_one_has_not_arrived() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        fleet.scene.story.receivers.set_down(true);
+        fleet.set("h0", CRITICAL).run(3, IN_TURN).await;
+        fleet.set("h0", WARNING).run(12, IN_TURN).await;
+        fleet.scene.story.receivers.set_down(false);
+        fleet.run(15, IN_TURN).await;
+        assert_eq!(fleet.provisional("script"), ["h0 WARNING"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
+fn an_interrupted_rejoin_does_not_hold_an_alert_whose_silence_ends() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.scene.on(1, async |engine| engine.put_silence(silence("h0"), None).await).await.unwrap();
+        fleet.run(1, IN_TURN).await;
+        fleet.cut_off_third().await;
+        fleet.set("h0", CRITICAL).run(1, TO_MAJORITY).await;
+        fleet.run(9, IN_TURN).await;
+
+        let scene = &fleet.scene;
+        let is_rejoining = async || scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await;
+        scene.story.cluster.net.set_latency(Duration::from_millis(50));
+        scene.story.renew_hardware();
+        until_async("the merge", is_rejoining).await;
+        scene.story.cut_off(3);
+
+        scene.story.change(async |engine| engine.end_silence("h0", None).await).await.unwrap();
+        scene.wait_for(&["h0"], CRITICAL).await;
+        scene.story.receivers.wait_for("routed", &group_id("h0"), CRITICAL).await;
+        assert!(is_rejoining().await);
         fleet.scene.story.close().await;
     });
 }
@@ -203,6 +258,7 @@ fn members_that_are_all_isolated_page_and_close_the_incident_after_the_rejoin() 
         fleet.assert_changes("h0", &[CRITICAL, OK]);
         fleet.assert_changes("h1", &[CRITICAL]);
         assert!(fleet.scene.story.receivers.accepted("deadman").is_empty());
+        assert!(fleet.scene.story.receivers.accepted("count").is_empty());
         fleet.scene.story.close().await;
     });
 }

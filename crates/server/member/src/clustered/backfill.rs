@@ -8,7 +8,7 @@ use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
 use model::codec::Decoder;
-use shard::backfill::{MARKS_VERSION, Source};
+use shard::backfill::{MARKS_VERSION, Source, mark_share};
 use shard::directory::SharedDirectory;
 use shard::entry::{HEADER, Header, group, kind};
 use shard::taken::is_loopback;
@@ -63,6 +63,7 @@ async fn send_all(
     source: Option<Source>,
 ) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
+    let is_share = from.catalog().alerting().has_had_only_a_share();
     let known = directory.lock().len();
     let mut decoder = Decoder::new();
     let mut sent = VecDeque::new();
@@ -85,6 +86,9 @@ async fn send_all(
         for mut logged in read.into_iter().flatten() {
             if let Some(source) = source {
                 source.mark(&mut logged.entry);
+                if is_share {
+                    mark_share(&mut logged.entry);
+                }
             }
 
             points += logged.entry.points() as u64;

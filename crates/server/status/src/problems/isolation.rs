@@ -23,7 +23,7 @@ pub(super) fn isolated(status: &ClusterStatus, found: &mut Vec<Problem>) {
             None => found.push(critical(
                 Subject::NoQuorum,
                 format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
-                "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
+                "repair the network or restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
             )),
             Some(until) if now - until < REPORT_SECONDS => found.push(informational(
                 format!(

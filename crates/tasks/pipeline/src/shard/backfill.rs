@@ -1,6 +1,7 @@
 //! Decides which nodes get backfilled points. They count in windows and sums, but must neither bring back an old level nor
 //! make a silent host look alive.
 
+use crate::evidence::{self, Evidence};
 use crate::graph::Graph;
 use crate::node::{TimeOrder, Timeliness};
 
@@ -22,6 +23,7 @@ impl Admissions {
         let mut admissions = match timeliness {
             Timeliness::Live => return Admissions::default(),
             Timeliness::Backfilled => vec![Admission::Points; graph.nodes.len()],
+            Timeliness::Share => admit_share(graph),
             Timeliness::Overtaken => admit_overtaken(graph),
         };
         for (node, _) in graph.deadmen() {
@@ -33,6 +35,17 @@ impl Admissions {
     pub fn of(&self, node: usize) -> Admission {
         self.0.get(node).copied().unwrap_or(Admission::Points)
     }
+}
+
+/// The first of several backfills closes windows that lack the points of the others.
+fn admit_share(graph: &Graph) -> Vec<Admission> {
+    let mut admissions = vec![Admission::Points; graph.nodes.len()];
+    for (alert, evidence) in evidence::of_alerts(graph) {
+        if evidence == Evidence::Count {
+            admissions[alert] = Admission::Nothing;
+        }
+    }
+    admissions
 }
 
 fn admit_overtaken(graph: &Graph) -> Vec<Admission> {
