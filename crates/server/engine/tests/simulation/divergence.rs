@@ -53,6 +53,11 @@ async fn counted(client: &Client, prefix: &str) -> usize {
     hosts(prefix).iter().filter_map(|host| counts.get(host)).sum()
 }
 
+async fn longest_log(client: &Client) -> Option<u64> {
+    let status = client.ask(|engine| async move { engine.local_status() }).await?;
+    status.shards.iter().map(|shard| shard.group.last_index).max()
+}
+
 /// Leaves the survivor cut off, with committed entries that the others lack, and with their unpublished events.
 async fn lose_entries() -> Story {
     let mut story = open_with(3, Sync::Interval(LIMIT), None).await;
@@ -94,8 +99,11 @@ fn writes_after_the_power_failure_count_when_the_survivor_leads() {
         assert!(kept < 8 * LOST as usize, "the power failure has lost nothing");
 
         story.cluster.net.heal();
-        assert!(story.catch_up().await);
         let survivor = client(&story, SURVIVOR);
+        // No replica could catch up with the survivor's old log.
+        until_async("the reset", async || longest_log(&survivor).await <= longest_log(&restarted).await)
+            .await;
+        assert!(story.catch_up().await);
         lead_all_shards(&survivor).await;
         write(&survivor, "after", OK, 2).await;
 
