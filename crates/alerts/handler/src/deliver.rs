@@ -337,9 +337,14 @@ impl Deliverer {
         self.shared.unreported.lock().values().cloned().collect()
     }
 
+    /// The deliveries whose current attempts have no result yet.
+    pub fn in_flight(&self) -> Vec<Delivery> {
+        self.shared.lanes.lock().values().flat_map(|lane| lane.in_flight()).collect()
+    }
+
     pub fn in_flight_or_unreported(&self) -> Vec<DeliveryId> {
         // In this order, so that an attempt that succeeds meanwhile is not missed.
-        let mut ids: Vec<_> = self.shared.lanes.lock().values().flat_map(|lane| lane.in_flight()).collect();
+        let mut ids: Vec<_> = self.in_flight().iter().map(|delivery| delivery.id).collect();
         ids.extend(self.shared.unreported.lock().keys());
         ids
     }

@@ -296,6 +296,9 @@ impl Intake {
         let named = entry.named.len();
         if let Some(backfill) = &open.backfill {
             backfill.newest.lock().mark_overtaken(entry);
+            if entry.named.len() > named {
+                tracing::trace!("marked backfilled points as overtaken");
+            }
         }
 
         let clock = entry.clock;

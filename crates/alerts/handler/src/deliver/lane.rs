@@ -124,8 +124,9 @@ impl Lane {
         self.queue.lock().running
     }
 
-    pub(super) fn in_flight(&self) -> Vec<DeliveryId> {
-        self.queue.lock().in_flight.iter().copied().collect()
+    pub(super) fn in_flight(&self) -> Vec<Delivery> {
+        let queue = self.queue.lock();
+        queue.in_flight.iter().filter_map(|id| queue.find(*id, queue.index.get(id)?)).cloned().collect()
     }
 
     pub(super) fn has_cancelled(&self) -> bool {

@@ -61,12 +61,16 @@ counted! {
         SlowDisk,
         BadSector,
         FullDisk,
+        HungDisk,
         ReplacedDisk,
         DamagedFile,
         ReceiverError, BrokenEgress,
         LeadershipTransfer,
         Join,
         Removal,
+        JoinAfterIsolation,
+        RemovalAfterIsolation,
+        ReplacedDiskAfterIsolation,
         TaskToggle,
         TaskEdit,
         HandlerToggle,
@@ -95,7 +99,9 @@ counted! {
         SeriesFreed,
         WaitedForDiskSpace,
         Isolated,
+        PartialView,
         Backfilled,
+        PointsOvertaken,
         ProcessEnded,
         StatusChanged,
         Repaired,
@@ -109,31 +115,25 @@ counted! {
         PreviousLevelOfProvisional,
         /// An event has the `previousLevel` of the other side of a partition.
         PreviousLevelAfterRejoin,
-        /// A repeated event has another `previousLevel`.
-        PreviousLevelOfRepeat,
+        /// A repeated event lacks its points.
         RepeatWithoutData,
-        /// An event is wrong or missing in an alert that had a wrong provisional event or a correction.
-        OnlyLastLevel,
+        /// A provisional event or its correction has the right level, but another time, duration or sum.
+        ShiftedByMissingPoints,
         /// An event is missing, and an isolated member has sent a later one.
         MissingBeforeProvisional,
-        Duplicate,
-        /// An event first arrived after a later one of its alert.
+        /// An event first arrived after a later one from the other side of a partition.
         OutOfOrder,
-        /// A run whose points lost their order, so that windows and the times of events are not compared.
-        UnorderedRun,
-        /// A change of level made no event, because late points had put the alert node at that level. The next point makes it.
-        ChangeHiddenByLatePoints,
+        /// An event after a late point of its host has the right level, but another time, duration or sum.
+        ShiftedByLatePoints,
         /// A level was still queued in a member when it rejoined, and the cluster had a later event by the time of its backfill.
         OvertakenBeforeBackfill,
-        /// An isolated member's alert got OK at the rejoin, because late points had kept the cluster's first window open.
-        RetractedBeforeFirstWindow,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
         /// A run whose clocks were set forward at the end, so that skewed timers end.
         ClocksSetForward,
-        /// An isolated member lists an alert of a routed group that has recovered on the other side.
+        /// A member with a full view lists an alert of a routed group that has recovered on the other side.
         StaleAlertInGroup,
-        /// An isolated member reminds of an alert that it has confirmed, and whose recovery went to the cluster.
+        /// A member with a full view reminds of an alert that it has confirmed, and whose recovery went to the cluster.
         ReminderAfterMove,
         /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.
         HeldBeforeRecorded,
@@ -141,13 +141,22 @@ counted! {
         RepeatAfterRename,
         /// The majority resolves a routed group in which an isolated member has sent another alert.
         ResolvedBeforeMerge,
-        /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
+        /// An acknowledged point was lost in a blackout with `sync = interval`. If it is written again, so is its event.
         UnflushedPointLost,
     }
 }
 
+impl Fault {
+    pub fn count_after_isolation(self) {
+        if Path::Isolated.times() > 0 {
+            self.count();
+        }
+    }
+}
+
 /// Parts of the log messages that show a path.
-const MESSAGES: [(&str, Path); 11] = [
+const MESSAGES: [(&str, Path); 12] = [
+    ("marked backfilled points as overtaken", Path::PointsOvertaken),
     ("a member's status has changed", Path::StatusChanged),
     ("a checkpoint file is damaged: fetching", Path::Repaired),
     ("submitted a small write alone", Path::SmallWriteAlone),

@@ -2,13 +2,13 @@
 
 use super::coverage::Excuse;
 use super::member::{Client, name};
-use super::oracle::{Reference, Rows, Verdict, levels, sorted};
+use super::oracle::{Evidence, Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
-use super::points::{ENDPOINTS, next_point, probe};
+use super::points::{self, ENDPOINTS, WRITERS, probe};
 use super::rejoins::event_key;
 use super::story::Story;
 use super::writers::write_lines;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use test_support::LIMIT;
 
@@ -34,9 +34,8 @@ impl Story {
         let begun = Instant::now();
         let mut changed = begun;
         let mut seen = BTreeSet::new();
-        let mut reference = reference.clone();
         loop {
-            let mut wrong = self.look(&reference).await;
+            let mut wrong = self.look(reference).await;
             if seen.insert(wrong.clone()) {
                 changed = Instant::now();
                 // Printed immediately, so that a run that is killed has the reason in its output.
@@ -60,9 +59,6 @@ impl Story {
             if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
                 self.erase_late_duplicates();
             }
-            if begun.elapsed() >= CORRECTION_TIMEOUT && self.is_scattered {
-                self.reveal_hidden_changes(&mut reference).await;
-            }
 
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
         }
@@ -78,7 +74,7 @@ impl Story {
         self.unkeyed.stop().await;
         self.finish_writing().await?;
         self.log.note("all points are written".to_owned());
-        self.remove();
+        self.remove().await?;
         self.complete_removal().await?;
 
         // No member reads a checkpoint from here on, and their entries would hide a cluster that stalls when it is idle.
@@ -191,11 +187,10 @@ impl Story {
             agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
         let overtaken = rejoins.overtaken(&accepted.collect());
 
-        let mut verdict = if self.is_unordered() {
-            reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken)
-        } else {
-            reference.compare(&rows, &self.sink.accepted(), &rejoins.merged)
-        };
+        let mut faults = self.cluster.senders.faults();
+        faults.unflushed.clone_from(&self.unflushed);
+        let evidence = Evidence { faults, merged: rejoins.merged, overtaken, late_since: self.late_since() };
+        let mut verdict = reference.compare(&rows, &levels(&agreed), &self.sink.arrivals(), &evidence);
         self.unkeyed.check(client, &mut verdict).await;
 
         let Verdict { mut wrong, excuses } = verdict.shortened();
@@ -233,23 +228,15 @@ impl Story {
         if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
     }
 
-    fn is_unordered(&self) -> bool {
-        self.is_scattered || self.is_reordered
-    }
-
-    /// Writes one more point of each host whose last change late points have hidden. Its alert must then have the right level.
-    /// Only for writers that choose their members at random: the limit needs several members with the points of one host.
-    async fn reveal_hidden_changes(&self, reference: &mut Reference) {
-        let Some(client) = self.client() else { return };
-        let Ok(entries) = catalog(&client).await else { return };
-        for host in reference.hidden_changes(&catalog::Catalog::load(entries).expect("a catalog")) {
-            // The key makes it count once.
-            if write_lines(&client, format!("next point of {host}"), next_point(&host)).await.is_ok() {
-                self.log.note(format!("{host} writes its next point"));
-                Excuse::ChangeHiddenByLatePoints.count();
-                reference.count_point(&host);
-            }
+    /// See [`Evidence::late_since`].
+    fn late_since(&self) -> BTreeMap<String, String> {
+        let mut late_since = BTreeMap::new();
+        for writer in 0..WRITERS {
+            let scattered = self.log.first_isolated(writer).filter(|_| self.is_scattered);
+            let Some(body) = (if self.is_reordered { Some(0) } else { scattered }) else { continue };
+            late_since.extend(points::hosts(writer).map(|host| (format!("h{host}"), points::time(body))));
         }
+        late_since
     }
 
     /// Forgets the old notifications that a former owner of a topic sent just before it crashed.

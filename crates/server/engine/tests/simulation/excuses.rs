@@ -9,28 +9,19 @@ impl Excuse {
     /// A page of the manual, and words from it.
     fn limit(self) -> (&'static str, &'static str) {
         match self {
-            Excuse::PreviousLevelOfProvisional | Excuse::OnlyLastLevel => {
+            Excuse::PreviousLevelOfProvisional | Excuse::ShiftedByMissingPoints => {
                 (AVAILABILITY, "A member lacks the latest points when it becomes isolated")
             }
-            Excuse::PreviousLevelAfterRejoin | Excuse::PreviousLevelOfRepeat => {
+            Excuse::PreviousLevelAfterRejoin => {
                 (GUARANTEES, "`previousLevel` is a level that the receiver may have")
             }
             Excuse::RepeatWithoutData => (GUARANTEES, "A correction can lack the event's data"),
             Excuse::MissingBeforeProvisional => {
                 (AVAILABILITY, "that the member has sent or superseded are discarded")
             }
-            Excuse::Duplicate => {
-                (GUARANTEES, "The sender crashes, times out or is cut off during its delivery")
-            }
-            Excuse::OutOfOrder => (GUARANTEES, "unless two deliveries overlap"),
-            Excuse::UnorderedRun => (AVAILABILITY, "the backfilled ones are [late]"),
-            Excuse::ChangeHiddenByLatePoints => {
-                (AVAILABILITY, "can keep its previous level until its next point")
-            }
+            Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
+            Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
-            Excuse::RetractedBeforeFirstWindow => {
-                (AVAILABILITY, "fires again when the cluster closes that window")
-            }
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
@@ -51,29 +42,23 @@ impl Excuse {
         let was_isolated = Path::Isolated.times() > 0;
         let has_changed_owners = was_isolated
             || Path::StatusChanged.times() + Path::WaitedForDiskSpace.times() > 0
-            || [Fault::Join, Fault::Removal, Fault::FullDisk, Fault::BrokenEgress]
+            || [Fault::Join, Fault::Removal, Fault::FullDisk, Fault::HungDisk, Fault::BrokenEgress]
                 .iter()
                 .any(|fault| fault.times() > 0);
 
         match self {
             Excuse::PreviousLevelOfProvisional
             | Excuse::PreviousLevelAfterRejoin
-            | Excuse::OnlyLastLevel
+            | Excuse::ShiftedByMissingPoints
             | Excuse::MissingBeforeProvisional
-            | Excuse::UnorderedRun
-            | Excuse::ChangeHiddenByLatePoints
+            | Excuse::ShiftedByLatePoints
+            | Excuse::OutOfOrder
             | Excuse::OvertakenBeforeBackfill
-            | Excuse::RetractedBeforeFirstWindow
             | Excuse::StaleAlertInGroup
             | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,
-            Excuse::PreviousLevelOfRepeat => {
-                has_changed_owners || Fault::ClusterBlackoutWithUnflushedWrites.times() > 0
-            }
-            Excuse::RepeatWithoutData | Excuse::OutOfOrder => has_changed_owners,
-            Excuse::Duplicate | Excuse::HeldBeforeRecorded => {
-                has_changed_owners || Path::ProcessEnded.times() > 0
-            }
+            Excuse::RepeatWithoutData => has_changed_owners,
+            Excuse::HeldBeforeRecorded => has_changed_owners || Path::ProcessEnded.times() > 0,
             // The sender, and the member that would have corrected it.
             Excuse::LateDuplicateErased => has_changed_owners && Path::ProcessEnded.times() >= 2,
             Excuse::RepeatAfterRename => {

@@ -1,16 +1,19 @@
-//! Degraded hardware: slow and full disks, bad sectors, slow links, members that stall, and disks that are replaced.
+//! Degraded hardware: slow, full and hung disks, bad sectors, slow links, members that stall, and disks that are replaced.
 
 use super::coverage::Fault;
 use super::health::can_stop;
-use super::member::name;
+use super::member::{Client, name};
 use super::story::{ORDER_TIMEOUT, Story};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Longest additional time for a flush or a message, in milliseconds.
 const DELAY_MAX: u64 = 40;
 
 /// Longest time for which a member does not run, in milliseconds.
 pub const STALL_MAX: u64 = 2_000;
+
+/// Longest time for which flushes hang, in milliseconds. A member loses its duties after 7 seconds.
+const HANG_MAX: u64 = 14_000;
 
 impl Story {
     pub fn wear_out(&mut self) {
@@ -67,7 +70,33 @@ impl Story {
                     simulator::set_offline(member.id, member.id == id);
                 }
             }
+            11 => self.hang_disk(client.clone()),
             _ => {}
+        }
+    }
+
+    /// Blocks a member's flushes for a while, unless a disk hangs already.
+    fn hang_disk(&mut self, client: Client) {
+        let now = Instant::now();
+        if self.hangs.iter().any(|hang| hang.contains(&now)) {
+            return;
+        }
+
+        let duration = Duration::from_millis(self.hardware.below(HANG_MAX));
+        Fault::HungDisk.count();
+        self.log.note(format!("the disk of {} hangs for {duration:?}", name(client.id)));
+        self.hangs.push(now..now + duration);
+        client.set_disk_hung(true);
+        self.orders.spawn(async move {
+            tokio::time::sleep(duration).await;
+            client.set_disk_hung(false);
+        });
+    }
+
+    /// Sometimes leaves all faults in place until the last hang is over, so that the others notice it.
+    pub async fn prolong_hang(&self) {
+        if let Some(hang) = self.hangs.last().filter(|_| self.hardware.one_in(3)) {
+            tokio::time::sleep_until(hang.end.into()).await;
         }
     }
 
@@ -86,7 +115,8 @@ impl Story {
         let at = self.chance.below(self.members.len() as u64) as usize;
         let Some(client) = self.client() else { return Ok(()) };
         match tokio::time::timeout(ORDER_TIMEOUT, can_stop(&client, self.members[at].id)).await {
-            Ok(true) => self.wipe(at).await,
+            // `can-stop` cannot know of the isolation of a member that it does not reach.
+            Ok(true) if !self.members[at].has_isolation_data() => self.wipe(at).await,
             _ => Ok(()),
         }
     }
@@ -117,6 +147,7 @@ impl Story {
 
         for client in self.clients.lock().iter() {
             client.set_disk_full(false);
+            client.set_disk_hung(false);
             client.with_disk(|log, state| {
                 log.slow_down(self.cluster.flush_time);
                 log.fail_reads(0);

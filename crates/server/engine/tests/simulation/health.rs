@@ -95,6 +95,7 @@ impl Story {
     pub async fn wipe(&mut self, at: usize) -> Result<(), String> {
         let member = &mut self.members[at];
         Fault::ReplacedDisk.count();
+        Fault::ReplacedDiskAfterIsolation.count_after_isolation();
         self.log.note(format!("{} starts with an empty disk", name(member.id)));
         member.kill(false).await;
         self.cluster.cards.forget(member.id);

@@ -16,6 +16,8 @@ struct Events {
     written: [AtomicU64; WRITERS as usize],
     /// Acknowledged writes, also of the same body.
     acknowledged: AtomicU64,
+    /// The first body of each writer that an isolated member may have accepted.
+    first_isolated: Mutex<[Option<u64>; WRITERS as usize]>,
 }
 
 impl Log {
@@ -25,11 +27,16 @@ impl Log {
             lines: Mutex::default(),
             written: Default::default(),
             acknowledged: AtomicU64::new(0),
+            first_isolated: Mutex::default(),
         }))
     }
 
+    pub fn millis(&self, at: Instant) -> u128 {
+        (at - self.0.begun).as_millis()
+    }
+
     pub fn note(&self, text: String) {
-        let at = self.0.begun.elapsed().as_millis();
+        let at = self.millis(Instant::now());
         let written = self.written();
         self.0.lines.lock().push(format!("{at:>6} ms, {written:>3} bodies: {text}"));
     }
@@ -38,6 +45,14 @@ impl Log {
     pub fn note_written(&self, writer: u64, number: u64) -> bool {
         self.0.acknowledged.fetch_add(1, Relaxed);
         self.0.written[writer as usize].fetch_max(number + 1, Relaxed) <= number
+    }
+
+    pub fn note_isolated(&self, writer: u64, number: u64) {
+        self.0.first_isolated.lock()[writer as usize].get_or_insert(number);
+    }
+
+    pub fn first_isolated(&self, writer: u64) -> Option<u64> {
+        self.0.first_isolated.lock()[writer as usize]
     }
 
     /// Number of writes that were acknowledged.

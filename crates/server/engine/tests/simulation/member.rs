@@ -1,6 +1,7 @@
 //! A simulated member: its disk and, while it runs, its engine.
 
 use super::network::{Cards, SimNetwork};
+use super::sink::Senders;
 use cluster::MemberId;
 use cluster::gossip::About;
 use cluster::raft::Timing;
@@ -49,6 +50,7 @@ pub struct Cluster {
     pub tune: fn(&mut Options),
     /// Id and time of the alerts that a member still had to deliver or report when it crashed.
     pub unreported: Arc<Mutex<BTreeSet<(String, Time)>>>,
+    pub senders: Senders,
 }
 
 impl Cluster {
@@ -60,6 +62,8 @@ impl Cluster {
 
 pub struct Member {
     pub id: MemberId,
+    /// The writers that are pinned to this number use this member.
+    pub home: u64,
     pub life: Option<Life>,
     /// Nanoseconds by which its clock is wrong.
     pub clock_offset: i64,
@@ -72,12 +76,16 @@ pub struct Life {
     engine: Arc<Engine>,
     runtime: Runtime,
     checkpoints: JoinHandle<()>,
+    /// Its number in [`Senders`].
+    process: usize,
 }
 
 /// Sends requests to a member until it is killed.
 #[derive(Clone)]
 pub struct Client {
     pub id: MemberId,
+    /// See [`Member::home`].
+    pub home: u64,
     engine: Weak<Engine>,
     runtime: Handle,
 }
@@ -97,6 +105,11 @@ impl Client {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => None,
         }
+    }
+
+    /// Reads from the member without waiting for its threads, which may be stalled.
+    pub fn peek<T>(&self, read: impl FnOnce(&Engine) -> T) -> Option<T> {
+        self.engine.upgrade().map(|engine| read(&engine))
     }
 
     pub async fn is_isolated(&self) -> bool {
@@ -146,7 +159,7 @@ pub fn name(id: MemberId) -> String {
 impl Member {
     pub fn new(id: MemberId, cluster: &Cluster) -> Member {
         let dir = tempfile::tempdir().expect("a directory");
-        Member { id, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
+        Member { id, home: id % REPLACED, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
     }
 
     /// Takes effect at the next start.
@@ -191,7 +204,8 @@ impl Member {
                 engine.disk().1.simulated().expect_power_failure();
                 let checkpoints = runtime
                     .spawn(checkpoint_regularly(Arc::downgrade(&engine), self.cluster.checkpoint_interval));
-                self.life = Some(Life { engine, runtime, checkpoints });
+                let process = self.cluster.senders.add(&engine);
+                self.life = Some(Life { engine, runtime, checkpoints, process });
             }
             Err(why) => {
                 runtime.shutdown_background();
@@ -229,7 +243,9 @@ impl Member {
 
     /// Ends the member at this moment. Its disk may be used until [`Member::close`] returns.
     pub fn switch_off(&mut self, power_off: bool) -> Option<Arc<Engine>> {
-        let Life { engine, runtime, .. } = self.life.take()?;
+        let Life { engine, runtime, process, .. } = self.life.take()?;
+        self.cluster.senders.interrupt_attempts();
+
         // Disconnect first, so that no peer receives data that this member is about to lose.
         self.cluster.net.leave(self.id);
         super::coverage::Path::ProcessEnded.count();
@@ -252,6 +268,8 @@ impl Member {
         state.simulated().is_full.store(false, Relaxed);
         state.flushes().set_hung(false);
         log.flushes().set_hung(false);
+
+        self.cluster.senders.note_crash(process, &engine);
         Some(engine)
     }
 
@@ -287,11 +305,16 @@ impl Member {
         let life = self.life.as_ref()?;
         let engine = Arc::downgrade(&life.engine);
         let runtime = life.runtime.handle().clone();
-        Some(Client { id: self.id, engine, runtime })
+        Some(Client { id: self.id, home: self.home, engine, runtime })
     }
 
     pub fn dir(&self) -> &Path {
         self.dir.path()
+    }
+
+    /// Whether its disk has points from an isolation that the cluster may lack.
+    pub fn has_isolation_data(&self) -> bool {
+        member::fork::exists(&self.dir.path().join("alone"))
     }
 
     /// Whether the member has opened the data from an isolation.

@@ -10,18 +10,19 @@
 //!
 //! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
 //! * Links are slow, or fail in one direction or both. Receivers respond with errors, or one member cannot reach them.
-//! * Disks are slow or full, some reads fail, and a checkpoint file is damaged.
+//! * Disks are slow or full, flushes hang, some reads fail, and a checkpoint file is damaged.
 //! * One member, several or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
 //!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
 //! * Operators edit tasks, handlers and a routing tree with inhibition and time intervals. They silence and acknowledge alerts.
 //! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
-//!   writers also send to isolated members at random; points then lose their order, so windows and the times of events are
-//!   not compared.
+//!   writers also send to isolated members at random; points then lose their order, which shifts later windows and events.
+//!   A member that has points from an isolation is neither removed nor given an empty disk.
 //!
 //! # Checks
 //!
 //! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
 //!   kind of receiver has each alert's level. [`excuses`] has the accepted differences, each with its limit in the manual.
+//! * **Duplicates** of these events are bounded by what was in flight at each fault ([`duplicates`]).
 //! * **The five properties of notifications**, at each notification and each tick ([`pager`]).
 //! * **Writes without keys**, which pass through group commit: acknowledged ≤ counted ≤ attempted ([`unkeyed`]).
 //! * **Coverage:** a run prints how often it reached each fault and path, and used each excuse of the checks ([`coverage`]). With
@@ -55,6 +56,7 @@ mod coverage;
 mod damage;
 mod deadman;
 mod divergence;
+mod duplicates;
 mod duties;
 mod egress;
 mod ending;
@@ -79,6 +81,7 @@ mod rejoins;
 mod renewals;
 mod scenes;
 mod setup;
+mod sink;
 mod stage;
 mod story;
 mod summaries;
@@ -154,6 +157,7 @@ fn play(seed: u64, reference: &str) {
         };
 
         if !wrong.is_empty() {
+            story.note_arrivals();
             story.note_groups().await;
         }
 

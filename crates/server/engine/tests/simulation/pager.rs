@@ -46,7 +46,15 @@ impl Pager {
         let judge = Arc::new(Mutex::new(Judge::new(story.log.clone())));
         let chance = Chance::new(story.chance.next_u64());
         let receiving = judge.clone();
-        let receiver = Server::start(move |request| receiving.lock().receive(request));
+        let members = story.clients.clone();
+        let receiver = Server::start(move |request| {
+            let members = members.lock().clone();
+            let views: Vec<bool> = members.iter().filter_map(|member| member.peek(has_full_view)?).collect();
+
+            let mut judge = receiving.lock();
+            judge.has_full_view |= views.contains(&true);
+            judge.receive(request)
+        });
         let rules = Rules::draw(receiver.url(), story.receivers.tree(), &chance);
         judge.lock().model().endpoints = rules.endpoints();
 
@@ -161,12 +169,21 @@ async fn observe(team: Arc<Team>) {
         sleep(TICK).await;
         team.judge.lock().model();
         let clients = team.clients.lock().clone();
-        let views = join_all(clients.iter().map(|client| client.ask(async |engine| view(&engine)))).await;
+        let views = join_all(clients.iter().map(|client| {
+            let home = client.home;
+            client.ask(async move |engine| view(&engine, home))
+        }))
+        .await;
         team.judge.lock().observe(views.into_iter().flatten().collect());
     }
 }
 
-fn view(engine: &Engine) -> View {
+/// `None` unless the member is isolated.
+fn has_full_view(engine: &Engine) -> Option<bool> {
+    engine.isolated_engine().map(|isolated| isolated.catalog().alerting().partial_view.is_none())
+}
+
+fn view(engine: &Engine, home: u64) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
         let (task, topic) = RULES[rule];
         let catalog = engine.catalog();
@@ -193,7 +210,8 @@ fn view(engine: &Engine) -> View {
 
     let replicated = &engine.host.replicated;
     View {
-        member: replicated.me,
+        home,
+        has_full_view: has_full_view(engine) == Some(true),
         is_isolated: engine.is_isolated(),
         is_delivering: replicated.is_delivering(),
         logged: ids.clone().filter(|id| endpoints(*id) >= 2).collect(),

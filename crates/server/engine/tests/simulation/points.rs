@@ -105,18 +105,20 @@ pub fn probe() -> String {
     (0..16).map(|host| format!("visits,host=probe{host} value=1i {START}")).collect::<Vec<_>>().join("\n")
 }
 
-/// The last point of a host again, one second later.
-pub fn next_point(host: &str) -> String {
-    let bodies: String = (0..WRITERS).map(|writer| body(writer, BODIES - 1)).collect();
-    let last = bodies.lines().find(|line| line.contains(&format!(",host={host} "))).expect("a host");
-    format!("{} {}", last.rsplit_once(' ').expect("a time").0, START + BODIES)
+pub fn hosts(writer: u64) -> std::ops::Range<u64> {
+    writer * HOSTS..(writer + 1) * HOSTS
+}
+
+/// The time of a body, as events show it.
+pub fn time(number: u64) -> String {
+    jiff::Timestamp::from_second((START + number) as i64).expect("a time").to_string()
 }
 
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.
 pub fn body(writer: u64, number: u64) -> String {
     let mut lines = String::new();
     let time = START + number;
-    for host in writer * HOSTS..(writer + 1) * HOSTS {
+    for host in hosts(writer) {
         let level = Chance::new((host << 32) | ((number + host * 7) / CALM)).below(3);
         let value = [40, 75, 92][level as usize] + number % 5;
         let dc = host % DATA_CENTERS;

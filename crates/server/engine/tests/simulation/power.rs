@@ -111,8 +111,13 @@ impl Story {
             if !self.cluster.is_standalone() {
                 Fault::ClusterBlackoutWithUnflushedWrites.count();
             }
-            // A member does not flush while it stalls.
-            self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
+            // A member does not flush while it stalls or its disk hangs.
+            let unflushed = interval + Duration::from_millis(STALL_MAX);
+            let now = Instant::now();
+            let hang = self.hangs.iter().find(|hang| hang.end + unflushed > now);
+            let flushed_until = hang.map_or(now, |hang| hang.start) - unflushed;
+            self.unkeyed.note_blackout(now - flushed_until);
+            self.unflushed.push(flushed_until..now);
         }
 
         for (engine, member) in ended {

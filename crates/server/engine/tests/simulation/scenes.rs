@@ -41,6 +41,7 @@ pub fn cluster(initial_members: u64, sync: Sync, isolate_after: Option<Duration>
         net: Net::new(initial_members, Duration::ZERO),
         cards: Cards::default(),
         tune: |_| {},
+        senders: Default::default(),
         unreported: Default::default(),
         sync,
         flush_time: Duration::ZERO,

@@ -4,6 +4,7 @@
 use super::member::name;
 use super::points;
 use super::story::Story;
+use super::writers::write;
 use alert_types::HandlerSpec;
 use engine::{Engine, NewTask, TaskError};
 use std::sync::Arc;
@@ -11,6 +12,9 @@ use std::time::{Duration, Instant};
 use test_support::LIMIT;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+const BASELINE_BODIES: u64 = 4;
+const BASELINE_INTERVAL: Duration = Duration::from_millis(400);
 
 /// Returns the last error if `attempt` does not succeed within [`LIMIT`].
 async fn retry<F: Future<Output = Result<(), String>>>(attempt: impl Fn() -> F) -> Result<(), String> {
@@ -87,7 +91,7 @@ impl Story {
     /// Defines the tasks that read the writers' points, and their handlers.
     pub async fn define_tasks(&self) -> Result<(), String> {
         self.define_routes().await?;
-        let sink = format!("http://{}/", self.sink.address);
+        let sink = self.sink.url();
         let receiver = self.receivers.url("script");
         for (id, script) in points::scripts(&sink, &receiver) {
             self.define_task(id, &script).await?;
@@ -122,9 +126,23 @@ impl Story {
         Ok(())
     }
 
+    /// Writes the first bodies at a regular pace. Without such a baseline, an isolated member always has a full view.
+    pub async fn write_baseline(&self) -> Result<(), String> {
+        let client = self.client().ok_or("no member runs")?;
+        for number in 0..BASELINE_BODIES {
+            for writer in 0..points::WRITERS {
+                retry(|| write(&client, writer, number)).await?;
+                self.log.note_written(writer, number);
+            }
+            tokio::time::sleep(BASELINE_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     /// Cuts all links of a member.
     pub fn cut_off(&self, id: u64) {
         self.log.note(format!("{} is isolated", name(id)));
+        self.cluster.senders.interrupt_attempts();
         for other in self.members.iter().filter(|other| other.id != id) {
             self.cluster.net.cut(id, other.id, true);
             self.cluster.net.cut(other.id, id, true);

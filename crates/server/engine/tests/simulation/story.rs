@@ -6,13 +6,15 @@ use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
 use super::pager::Pager;
 use super::points::WRITERS;
+use super::sink::Sink;
 use super::unkeyed::{self, UnkeyedWriters};
 use super::writers::{Clients, write_all};
 use cluster::MemberId;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 use test_cluster::net::Net;
-use test_engine::{receivers::Receivers, sink::Sink};
+use test_engine::receivers::Receivers;
 use test_support::chance::Chance;
 use tokio::task::JoinSet;
 
@@ -49,6 +51,10 @@ pub struct Story {
     pub is_scattered: bool,
     /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
     pub is_reordered: bool,
+    /// The times whose writes a power failure may have lost.
+    pub unflushed: Vec<Range<Instant>>,
+    /// The times in which a disk has hung, or will.
+    pub hangs: Vec<Range<Instant>>,
 }
 
 impl Story {
@@ -61,6 +67,7 @@ impl Story {
             net: Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000))),
             cards: Cards::default(),
             tune: |_| {},
+            senders: Default::default(),
             unreported: Default::default(),
             sync: if chance.one_in(2) {
                 store::Sync::Always
@@ -89,7 +96,7 @@ impl Story {
 
         let mut story = Story {
             log,
-            sink: Sink::start(200),
+            sink: Sink::start(cluster.senders.clone()),
             receivers: Receivers::start(),
             members: (1..=cluster.initial_members).map(|id| Member::new(id, &cluster)).collect(),
             clients: Clients::default(),
@@ -104,6 +111,8 @@ impl Story {
             pager: None,
             is_scattered: false,
             is_reordered: false,
+            unflushed: Vec::new(),
+            hangs: Vec::new(),
         };
 
         for at in 0..story.members.len() {
@@ -135,9 +144,12 @@ impl Story {
         }
         if self.cluster.isolate_after.is_some() {
             self.prepare().await?;
-        }
-        if self.is_scattered {
-            self.isolate(self.hardware.below(self.cluster.initial_members) + 1).await;
+            if self.is_scattered || self.hardware.one_in(2) {
+                self.write_baseline().await?;
+            }
+            if self.is_scattered || self.hardware.one_in(3) {
+                self.isolate(self.hardware.below(self.cluster.initial_members) + 1).await;
+            }
         }
 
         self.write_all();
@@ -160,6 +172,7 @@ impl Story {
             }
         }
 
+        self.prolong_hang().await;
         if checks_health { self.check_health().await } else { Ok(()) }
     }
 
@@ -186,10 +199,11 @@ impl Story {
             9..=11 => self.cut(),
             12..=15 => self.heal(),
             16 => self.hand_over(),
-            17 if self.cluster.isolate_after.is_none() => return self.join().await,
-            18 if self.cluster.isolate_after.is_none() => self.remove(),
-            19 | 20 if self.cluster.isolate_after.is_none() => return self.replace_disk().await,
+            17 => return self.join().await,
+            18 => return self.remove().await,
+            19 | 20 => return self.replace_disk().await,
             21 if self.cluster.isolate_after.is_none() => return self.damage_file().await,
+            21 | 22 if self.cluster.isolate_after.is_some() => return self.change_members().await,
             _ => self.happen_anywhere(),
         }
         Ok(())
@@ -218,6 +232,16 @@ impl Story {
             pager.set_status(status);
         }
         self.receivers.set_down(status != 200);
+    }
+
+    pub fn note_arrivals(&self) {
+        for arrival in self.sink.arrivals() {
+            let side = if arrival.is_provisional() { "an isolated member" } else { "the cluster" };
+            let kind = if arrival.is_correction() { "corrects" } else { "sends" };
+            let previous = &arrival.event["previousLevel"];
+            let at = self.log.millis(arrival.at);
+            self.log.note(format!("at {at} ms, {side} {kind} {:?} after {previous}", arrival.key));
+        }
     }
 
     /// Notes how each member sees its groups, what the catalog wants them to be, and its notification log.
@@ -323,6 +347,7 @@ impl Story {
             return;
         }
 
+        self.cluster.senders.interrupt_attempts();
         let breaking = self.chance.one_in(2);
         let how = if breaking { ", connections break" } else { "" };
         let cut = |from, to| self.cluster.net.cut(from, to, breaking);
@@ -401,12 +426,13 @@ impl Story {
 
     /// Starts a new member, which joins by itself.
     pub async fn join(&mut self) -> Result<(), String> {
-        if self.members.len() as u64 > self.cluster.initial_members {
+        if self.members.len() as u64 > self.cluster.initial_members || self.removed.is_some() {
             return Ok(());
         }
 
         let mut member = Member::new(self.members.len() as MemberId + 1, &self.cluster);
         Fault::Join.count();
+        Fault::JoinAfterIsolation.count_after_isolation();
         self.log.note(format!("{} joins", name(member.id)));
         member.start().await?;
         self.members.push(member);
@@ -415,19 +441,24 @@ impl Story {
     }
 
     /// Removes a member, if three others are left. In the end it must be gone.
-    pub fn remove(&mut self) {
+    pub async fn remove(&mut self) -> Result<(), String> {
         if self.removed.is_some() || self.members.len() as u64 <= self.cluster.initial_members {
-            return;
+            return Ok(());
         }
 
         let at = self.chance.below(self.members.len() as u64) as usize;
-        let Some(client) = self.client() else { return };
+        if self.cluster.isolate_after.is_some() && !self.drain(at).await? {
+            return Ok(());
+        }
+
+        let Some(client) = self.client() else { return Ok(()) };
         let removed = self.members[at].id;
         self.removed = Some(removed);
 
         let log = self.log.clone();
         let removed = name(removed);
         Fault::Removal.count();
+        Fault::RemovalAfterIsolation.count_after_isolation();
         log.note(format!("{} is to remove {removed}", name(client.id)));
 
         self.orders.spawn(async move {
@@ -435,5 +466,32 @@ impl Story {
             let done = client.ask(|engine| async move { engine.remove_member(name).await }).await;
             log.note(format!("the removal of {removed} ends with {done:?}"));
         });
+        Ok(())
+    }
+
+    /// Restarts a member so that it stops without quorum, and gives its writers to the newest member. Returns false if it has
+    /// points from an isolation, which its removal would lose.
+    async fn drain(&mut self, at: usize) -> Result<bool, String> {
+        self.log.note(format!("{} restarts before its removal", name(self.members[at].id)));
+        self.members[at].kill(false).await;
+
+        let is_drained = !self.members[at].has_isolation_data();
+        if is_drained {
+            self.members[at].set_isolate_after(Duration::MAX);
+            let home = std::mem::take(&mut self.members[at].home);
+            self.members.last_mut().expect("a member").home = home;
+        }
+
+        self.members[at].start().await?;
+        self.list_clients();
+        Ok(is_drained)
+    }
+
+    async fn change_members(&mut self) -> Result<(), String> {
+        if self.members.len() as u64 > self.cluster.initial_members {
+            self.remove().await
+        } else {
+            self.join().await
+        }
     }
 }

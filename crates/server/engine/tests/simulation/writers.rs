@@ -23,13 +23,24 @@ pub type Clients = Arc<Mutex<Vec<Client>>>;
 /// Writes all bodies of a writer, all to the member `home` if there is one. It does not pause after those that were written
 /// before.
 pub async fn write_all((writer, home): (u64, Option<MemberId>), chance: Chance, clients: Clients, log: Log) {
+    let note_isolation = |number| {
+        let clients = clients.lock().clone();
+        if clients.iter().any(|client| client.peek(|engine| engine.host.is_isolated()) == Some(true)) {
+            log.note_isolated(writer, number);
+        }
+    };
+
     for number in 0..BODIES {
         let begun = Instant::now();
         let mut last = String::new();
         let mut timeout = TIMEOUT_MIN;
         loop {
             let written = write_once((writer, home), number, &chance, &clients);
-            let why = match tokio::time::timeout(timeout, written).await {
+            note_isolation(number);
+            let written = tokio::time::timeout(timeout, written).await;
+            note_isolation(number);
+
+            let why = match written {
                 Ok(Ok(())) => break,
                 Ok(Err(why)) => why,
                 Err(elapsed) => {
@@ -61,7 +72,7 @@ async fn write_once(
     let client = {
         let clients = clients.lock();
         match home {
-            Some(home) => clients.iter().find(|client| client.id == home).cloned(),
+            Some(home) => clients.iter().find(|client| client.home == home).cloned(),
             None => clients.get(chance.below(clients.len() as u64) as usize).cloned(),
         }
     };

@@ -2,37 +2,95 @@
 
 use super::*;
 use crate::simulation::block_on;
-use serde_json::json;
+use test_engine::receivers::{CRITICAL, OK, WARNING};
+
+/// The notifications of a run without faults, to be altered.
+#[derive(Clone)]
+struct Run {
+    reference: Reference,
+    arrivals: Vec<Arrival>,
+}
+
+impl Run {
+    fn new() -> Run {
+        let reference = block_on(Reference::new());
+        let events = reference.events.values().enumerate();
+        let arrivals = events.map(|(number, event)| Arrival::new(&number.to_string(), event)).collect();
+        Run { reference, arrivals }
+    }
+
+    fn nth(&mut self, id: &str, n: usize) -> &mut Arrival {
+        self.arrivals.iter_mut().filter(|arrival| arrival.id() == id).nth(n).unwrap()
+    }
+
+    fn wrong(&self, evidence: &Evidence, alter: impl FnOnce(&mut Run)) -> String {
+        let mut run = self.clone();
+        alter(&mut run);
+        let Run { reference: found, arrivals } = run;
+        self.reference.compare(&found.rows, &found.levels, &arrivals, evidence).wrong.join("\n")
+    }
+}
+
+fn late_since(host: &str, time: &str) -> Evidence {
+    Evidence { late_since: [(host.to_owned(), time.to_owned())].into(), ..Evidence::default() }
+}
 
 #[test]
 fn lost_and_false_alerts_are_found_when_points_have_no_order() {
-    let reference = block_on(Reference::new());
-    let wrong = |alter: fn(&str) -> Option<String>, levels: &Levels| {
-        let events = reference.events.values().filter_map(|event| alter(event));
-        let deliveries: Vec<_> = events.map(|event| ("key".to_owned(), event)).collect();
-        reference.compare_unordered(&reference.rows, &deliveries, levels, &BTreeSet::new()).wrong.join("\n")
-    };
-
-    let levels = &reference.levels;
-    assert_eq!(wrong(|event| Some(event.into()), levels), "");
-    assert!(wrong(|event| Some(event.into()), &Levels::new()).contains("the last level"));
-    assert!(wrong(|_| None, levels).contains("never notified"));
+    let run = Run::new();
+    let wrong = |alter: fn(&mut Run)| run.wrong(&late_since("h4", ""), alter);
+    assert_eq!(wrong(|_| {}), "");
+    assert!(wrong(|run| run.reference.levels.clear()).contains("the last level"));
     assert!(
-        wrong(|event| (!event.contains("levels/h4")).then(|| event.into()), levels)
-            .contains("levels/h4 was never")
+        wrong(|run| run.arrivals.retain(|arrival| arrival.id() != "levels/h4")).contains("never notified")
     );
-    assert!(wrong(|event| Some(event.replace(OK, "WARNING")), levels).contains("when it was OK"));
+    assert!(wrong(|run| run.nth("windows/h4", 0).key.2 = OK.into()).contains("when it was CRITICAL"));
+}
+
+#[test]
+fn a_late_point_excuses_only_the_later_events_of_its_host() {
+    let mut run = Run::new();
+    let evidence = late_since("h3", run.nth("windows/h3", 2).time());
+    let is_accepted =
+        |id, n| run.wrong(&evidence, |run| run.nth(id, n).event["duration"] = 1.into()).is_empty();
+    assert!(is_accepted("windows/h3", 2));
+    assert!(!is_accepted("windows/h3", 1));
+    assert!(!is_accepted("windows/h4", 2));
+}
+
+#[test]
+fn late_points_may_shift_an_event_but_not_repeat_it() {
+    let wrong = Run::new().wrong(&late_since("h1", ""), |run| {
+        let mut shifted = run.nth("levels/h1", 0).clone();
+        shifted.key.1 = points::time(1);
+        shifted.idempotency_key = "shifted".to_owned();
+        run.arrivals.push(shifted);
+    });
+    assert!(wrong.contains("repeats an event under another time"), "{wrong}");
+}
+
+#[test]
+fn a_differing_provisional_event_excuses_no_other() {
+    let mut run = Run::new();
+    let provisional = &mut run.nth("windows/h3", 1).event;
+    provisional["provisional"] = true.into();
+    provisional["duration"] = 1.into();
+
+    let wrong = |alter: fn(&mut Run)| run.wrong(&Evidence::default(), alter);
+    assert_eq!(wrong(|_| {}), "");
+    assert!(wrong(|run| run.nth("windows/h3", 2).event["duration"] = 1.into()).contains("differs"));
+    assert!(wrong(|run| run.nth("windows/h3", 1).key.2 = OK.into()).contains("when it was CRITICAL"));
 }
 
 #[test]
 fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived() {
-    let reference = block_on(Reference::new());
-    let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == "CRITICAL";
-    let queued = BTreeSet::from_iter(reference.events.keys().filter(|key| is_missing(key)).cloned());
+    let run = Run::new();
+    let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == CRITICAL;
+    let queued = BTreeSet::from_iter(run.reference.events.keys().filter(|key| is_missing(key)).cloned());
     let is_accepted = |arrives: &dyn Fn(&EventKey) -> bool, queued: &BTreeSet<EventKey>| {
-        let events = reference.events.iter().filter(|(key, _)| arrives(key));
-        let deliveries: Vec<_> = events.map(|(_, event)| ("key".to_owned(), event.clone())).collect();
-        reference.compare_unordered(&reference.rows, &deliveries, &reference.levels, queued).wrong.is_empty()
+        let evidence = Evidence { overtaken: queued.clone(), ..late_since("h0", "") };
+        let wrong = run.wrong(&evidence, |run| run.arrivals.retain(|arrival| arrives(&arrival.key)));
+        !wrong.contains(r#""CRITICAL") was never notified"#)
     };
     assert!(is_accepted(&|key| !is_missing(key), &queued));
     assert!(!is_accepted(&|key| !is_missing(key), &BTreeSet::new()));
@@ -41,40 +99,35 @@ fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived
 
 #[test]
 fn an_unknown_previous_level_is_excused_once_after_a_merged_delivery_of_that_alert() {
-    let reference = block_on(Reference::new());
-    let nth = |id: &str, n| reference.events.keys().filter(|key| key.0 == id).nth(n).unwrap().clone();
-    let is_accepted = |merged: EventKey, altered: &[usize]| {
-        let mut events = reference.events.clone();
-        for n in altered {
-            let event = events.get_mut(&nth("windows/h3", *n)).unwrap();
-            *event = event.replace(r#""previousLevel":"CRITICAL""#, r#""previousLevel":"OK""#);
-        }
-        let deliveries: Vec<_> = events.into_values().map(|event| ("key".to_owned(), event)).collect();
-        reference.compare(&reference.rows, &deliveries, &[merged].into()).wrong.is_empty()
+    let run = Run::new();
+    let is_accepted = |id, merged, altered: &[usize]| {
+        let merged = [run.clone().nth(id, merged).key.clone()].into();
+        let alter = |run: &mut Run| {
+            for n in altered {
+                run.nth("windows/h3", *n).event["previousLevel"] = OK.into();
+            }
+        };
+        run.wrong(&Evidence { merged, ..Evidence::default() }, alter).is_empty()
     };
-    assert!(is_accepted(nth("windows/h3", 0), &[1]));
-    assert!(!is_accepted(nth("windows/h3", 0), &[1, 2]));
-    assert!(!is_accepted(nth("windows/h3", 2), &[1]));
-    assert!(!is_accepted(nth("windows/h4", 0), &[1]));
+    assert!(is_accepted("windows/h3", 0, &[1]));
+    assert!(!is_accepted("windows/h3", 0, &[1, 2]));
+    assert!(!is_accepted("windows/h3", 2, &[1]));
+    assert!(!is_accepted("windows/h4", 0, &[1]));
 }
 
 #[test]
-fn a_retraction_is_excused_only_before_the_first_window_of_the_cluster() {
-    let delivery = |key: &str, time: &str, level: &str, provisional: bool| {
-        let event = json!({"id": "windows/h0", "time": time, "level": level, "provisional": provisional});
-        (key.to_owned(), event.to_string())
+fn a_correction_is_a_change_from_ok_or_from_a_level_that_the_receiver_got() {
+    let run = Run::new();
+    let mut evidence = Evidence::default();
+    evidence.faults.rejoins = 1;
+    let wrong = |previous: &str| {
+        run.wrong(&evidence, |run| {
+            let mut correction = run.nth("windows/h3", 1).clone();
+            correction.idempotency_key = "id-CRITICAL-1-variant".to_owned();
+            correction.event["previousLevel"] = previous.into();
+            run.arrivals.push(correction);
+        })
     };
-
-    let is_excused = |was_provisional, key, next_time| {
-        let deliveries = [
-            delivery("id-CRITICAL-1", "1", "CRITICAL", was_provisional),
-            delivery(key, "1", OK, false),
-            delivery("id-CRITICAL-2", next_time, "CRITICAL", false),
-        ];
-        is_retracted_before_first_window(&deliveries, 1)
-    };
-    assert!(is_excused(true, "id-OK-1-variant", "2"));
-    assert!(!is_excused(false, "id-OK-1-variant", "2"));
-    assert!(!is_excused(true, "id-OK-1", "2"));
-    assert!(!is_excused(true, "id-OK-1-variant", "1"));
+    assert_eq!(wrong(OK), "");
+    assert!(wrong(WARNING).contains("wrong previous level"));
 }

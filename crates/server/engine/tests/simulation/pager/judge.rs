@@ -19,8 +19,9 @@ const OBSERVATIONS: u32 = 3;
 
 /// One member's view of the cluster's state.
 pub struct View {
-    pub member: u64,
+    pub home: u64,
     pub is_isolated: bool,
+    pub has_full_view: bool,
     pub is_delivering: bool,
     /// Level and time.
     pub alerts: BTreeMap<AlertId, (u8, Time)>,
@@ -45,7 +46,9 @@ pub struct Judge {
     /// The faults are over, and the cluster has recovered.
     pub is_calm: bool,
     pub is_muted: bool,
-    /// The members that have been isolated.
+    /// An isolated member has had a full view since the last tick.
+    pub has_full_view: bool,
+    /// The homes of the members that have been isolated.
     isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
@@ -68,6 +71,7 @@ impl Judge {
             replicating: BTreeMap::new(),
             is_calm: false,
             is_muted: false,
+            has_full_view: false,
             isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
             unmerged: BTreeSet::new(),
@@ -129,7 +133,12 @@ impl Judge {
 
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
-        self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
+        self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.home));
+        self.has_full_view = views.iter().any(|view| view.has_full_view);
+        if views.iter().any(|view| view.is_isolated && !view.has_full_view) {
+            Path::PartialView.count();
+        }
+
         for view in &mut views {
             self.rejoins.include(std::mem::take(&mut view.rejoin));
         }
@@ -214,9 +223,10 @@ impl Judge {
         let is_split =
             incident.is_some_and(|incident| incident.open.keys().any(|id| self.unmerged.contains(id)));
 
+        let is_from_full_view = is_provisional && self.has_full_view;
         let excuses = [
-            (is_provisional && is_routed, Property::FalsePage, Excuse::StaleAlertInGroup),
-            (is_provisional && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
+            (is_from_full_view && is_routed, Property::FalsePage, Excuse::StaleAlertInGroup),
+            (is_from_full_view && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
             (!is_provisional && is_routed && is_split, Property::FalseRecovery, Excuse::ResolvedBeforeMerge),
             (
                 self.repeats_under_another_name(endpoint, &got.key),

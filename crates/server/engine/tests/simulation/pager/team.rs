@@ -40,7 +40,7 @@ fn on_call(engine: Arc<Engine>) -> Arc<Engine> {
 impl Team {
     fn member(&self, home: Option<u64>) -> Option<Client> {
         let mut clients = self.clients.lock().clone();
-        clients.retain(|client| home.is_none_or(|home| client.id == home));
+        clients.retain(|client| home.is_none_or(|home| client.home == home));
         clients.get(self.chance.below(clients.len() as u64) as usize).cloned()
     }
 

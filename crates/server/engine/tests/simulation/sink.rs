@@ -1,0 +1,185 @@
+//! Receives the events that the oracle compares, and shows [`InFlight`] what the members hold at each request and fault.
+
+use super::duplicates::{Faults, Held, InFlight, Sender};
+use super::oracle::EventKey;
+use super::points::SINK_HANDLER;
+use super::rejoins::event_key;
+use alert_types::Delivery;
+use alerting::results::Outcome;
+use engine::Engine;
+use parking_lot::Mutex;
+use serde_json::Value;
+use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use test_support::http::{Response, Server};
+use tokio::task::JoinSet;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A notification that was accepted.
+#[derive(Clone, Debug)]
+pub struct Arrival {
+    pub key: EventKey,
+    pub idempotency_key: String,
+    pub event: Value,
+    pub at: Instant,
+}
+
+impl Arrival {
+    pub fn new(idempotency_key: &str, body: &str) -> Arrival {
+        let event: Value = body.parse().expect("alerts are JSON");
+        let text = |name: &str| event[name].as_str().unwrap_or_default().to_owned();
+        let key = (text("id"), text("time"), text("level"));
+        Arrival { key, idempotency_key: idempotency_key.to_owned(), event, at: Instant::now() }
+    }
+
+    pub fn id(&self) -> &str {
+        &self.key.0
+    }
+
+    pub fn time(&self) -> &str {
+        &self.key.1
+    }
+
+    pub fn level(&self) -> &str {
+        &self.key.2
+    }
+
+    pub fn is_provisional(&self) -> bool {
+        self.event["provisional"] == true
+    }
+
+    /// Where a receiver may have another level, the cluster repeats the current state with a longer idempotency key.
+    pub fn is_correction(&self) -> bool {
+        self.idempotency_key.rsplit('/').next().is_some_and(|event| event.matches('-').count() > 2)
+    }
+}
+
+pub struct Sink {
+    status: Arc<AtomicU16>,
+    arrivals: Arc<Mutex<Vec<Arrival>>>,
+    server: Server,
+    _poller: JoinSet<()>,
+}
+
+impl Sink {
+    pub fn start(senders: Senders) -> Sink {
+        let mut poller = JoinSet::new();
+        poller.spawn(senders.clone().poll());
+
+        let status = Arc::new(AtomicU16::new(200));
+        let arrivals = Arc::new(Mutex::new(Vec::new()));
+        let current_status = status.clone();
+        let accepted = arrivals.clone();
+        let server = Server::start(move |request| {
+            let status = current_status.load(Relaxed);
+            if status == 200 {
+                let key = request.header("idempotency-key").expect("a key");
+                accepted.lock().push(Arrival::new(key, request.text()));
+            }
+            senders.observe();
+            Response::status(status)
+        });
+        Sink { status, arrivals, server, _poller: poller }
+    }
+
+    pub fn url(&self) -> String {
+        self.server.url()
+    }
+
+    pub fn set_status(&self, status: u16) {
+        self.status.store(status, Relaxed);
+    }
+
+    pub fn arrivals(&self) -> Vec<Arrival> {
+        self.arrivals.lock().clone()
+    }
+}
+
+/// The processes of a simulation, and their deliveries to the sink.
+#[derive(Clone, Default)]
+pub struct Senders {
+    /// In the order of their starts. Those that have ended are empty.
+    processes: Arc<Mutex<Vec<Weak<Engine>>>>,
+    in_flight: Arc<Mutex<InFlight>>,
+}
+
+impl Senders {
+    /// Returns the number of the process.
+    pub fn add(&self, engine: &Arc<Engine>) -> usize {
+        let mut processes = self.processes.lock();
+        processes.push(Arc::downgrade(engine));
+        processes.len() - 1
+    }
+
+    pub fn note_crash(&self, process: usize, engine: &Engine) {
+        self.processes.lock()[process] = Weak::new();
+        for (sender, held) in held_by_process(process, engine) {
+            self.in_flight.lock().interrupt(sender, held.all());
+        }
+
+        let pending = of_sink(engine.catalog().deliveries());
+        self.in_flight.lock().note_crash(process, pending);
+    }
+
+    pub fn faults(&self) -> Faults {
+        self.in_flight.lock().faults()
+    }
+
+    /// Returns the attempts without a response.
+    fn observe(&self) -> Vec<(Sender, Vec<EventKey>)> {
+        let processes = self.processes.lock().clone();
+        let mut attempts = Vec::new();
+        for (process, engine) in processes.iter().enumerate() {
+            let Some(engine) = engine.upgrade() else { continue };
+            for (sender, held) in held_by_process(process, &engine) {
+                self.in_flight.lock().observe(sender, held.all(), Instant::now());
+                attempts.push((sender, held.attempted));
+            }
+        }
+        attempts
+    }
+
+    /// An attempt through another member can lose its response when that member or its link fails.
+    pub fn interrupt_attempts(&self) {
+        for (sender, attempted) in self.observe() {
+            self.in_flight.lock().interrupt(sender, attempted);
+        }
+    }
+
+    async fn poll(self) {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            // The sink responds immediately, so only a fault makes an attempt last.
+            self.interrupt_attempts();
+        }
+    }
+}
+
+fn held_by_process(process: usize, engine: &Engine) -> Vec<(Sender, Held)> {
+    let mut senders = vec![(Sender { process, is_isolated: false }, held_by(engine))];
+    if let Some(isolated) = engine.isolated_engine() {
+        senders.push((Sender { process, is_isolated: true }, held_by(&isolated)));
+    }
+    senders
+}
+
+fn held_by(engine: &Engine) -> Held {
+    let attempted = of_sink(engine.deliverer.in_flight());
+    let mut unrecorded = of_sink(engine.deliverer.unreported());
+    for result in engine.host.replicated.notifier.results() {
+        if let Outcome::Delivered(content) = result.outcome {
+            unrecorded.push(event_key(&result.key.group, content.time, content.level));
+        }
+    }
+    Held { attempted, unrecorded }
+}
+
+fn of_sink(deliveries: impl IntoIterator<Item = Delivery>) -> Vec<EventKey> {
+    let key = |delivery: Delivery| {
+        let state = &delivery.event.state;
+        event_key(&state.id, state.time, state.level)
+    };
+    deliveries.into_iter().filter(|delivery| *delivery.handler.id == *SINK_HANDLER).map(key).collect()
+}
