@@ -232,7 +232,13 @@ impl Comparison<'_> {
         let new: Vec<&Arrival> =
             self.earlier.iter().copied().filter(|other| keys.insert(&other.idempotency_key)).collect();
         let level = self.expected.keys().next_back().map_or(OK, |(.., level)| level);
-        if let Some(last) = new.last().filter(|last| last.level() != level) {
+        let Some(last) = new.last().filter(|last| last.level() != level) else { return };
+
+        // Points that are resent after a power failure are late, and repeat the right level under a key that was used before.
+        let is_resent = self.late_since.is_some() && !self.evidence.faults.unflushed.is_empty();
+        if is_resent && self.earlier.last().is_some_and(|repeat| repeat.level() == level) {
+            self.verdict.excuses.push(Excuse::UnflushedPointLost);
+        } else {
             self.refuse(last, "is the last notification, but not the last level");
         }
     }
