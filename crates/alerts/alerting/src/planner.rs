@@ -72,6 +72,7 @@ pub struct Planner {
     /// The receivers that were taken over since the last run.
     gained: BTreeSet<ReceiverId>,
     submitted: u64,
+    last_run: Time,
 }
 
 impl Planner {
@@ -175,6 +176,8 @@ impl Planner {
 
     /// Plans groups that are due.
     pub fn run(&mut self, state: &Alerting, now: Time, latest: &LatestValues, sender: &mut impl Sender) {
+        self.follow_clock(now);
+
         // With the state that is planned below. An alert that has ended since the takeover would otherwise escape both.
         let gained = &std::mem::take(&mut self.gained) & &self.owned;
         for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
@@ -208,6 +211,19 @@ impl Planner {
         }
 
         debug_assert_eq!(self.pending.len(), self.by_id.len(), "every pending notification is indexed");
+    }
+
+    /// Plans everything again if the clock was set back. Otherwise each timer would wait until the clock had caught up.
+    fn follow_clock(&mut self, now: Time) {
+        let last_run = std::mem::replace(&mut self.last_run, now);
+        if now >= last_run {
+            return;
+        }
+
+        for key in self.agenda.keys().cloned().collect::<Vec<_>>() {
+            let watch = self.agenda.wake(&key, IMMEDIATELY);
+            watch.released = watch.released.map(|released| released.min(now));
+        }
     }
 
     /// Carries out a decision. A pending notification with the same content stays, so that its retries keep their key.

@@ -25,11 +25,15 @@ pub(super) fn plan(
 
     let due = match &subscription.handler.role {
         Role::Aggregate(role) if state.outbox.lanes.get(&lane)?.bytes <= SUMMARY_BYTES_MAX => {
+            // A clock that is ahead by less than the interval only delays a summary. Ignoring it would send one for each event.
+            let plausible = |time: Time| {
+                context.plausible(time.saturating_sub(role.interval)).saturating_add(role.interval)
+            };
             let last = if role.wait.is_some() { state.outbox.closed.get(&lane) } else { None };
-            let earliest = last.map_or(Time::MIN, |last| last.saturating_add(role.interval));
-            first.created.saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
+            let earliest = last.map_or(Time::MIN, |last| plausible(*last).saturating_add(role.interval));
+            plausible(first.created).saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
         }
-        _ => first.created,
+        _ => context.plausible(first.created),
     };
     Some(context.at(due, Reason::Queued, || Action::Record(Outcome::Summarize(first.id))))
 }

@@ -129,8 +129,6 @@ counted! {
         OvertakenBeforeBackfill,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
-        /// A run whose clocks were set forward at the end, so that skewed timers end.
-        ClocksSetForward,
         /// A member with a full view lists an alert of a routed group that has recovered on the other side.
         StaleAlertInGroup,
         /// A member with a full view reminds of an alert that it has confirmed, and whose recovery went to the cluster.

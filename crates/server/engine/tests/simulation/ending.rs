@@ -81,10 +81,11 @@ impl Story {
         for member in &self.members {
             member.stop_forcing_checkpoints();
         }
-        match &mut self.pager {
-            Some(pager) => pager.stop().await,
-            None => Ok(()),
+        if let Some(pager) = &mut self.pager {
+            pager.stop().await?;
         }
+        self.outlast_small_skews().await;
+        Ok(())
     }
 
     /// Every member must accept writes again and end its isolation within [`RECOVERY_MAX`].

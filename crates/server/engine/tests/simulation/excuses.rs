@@ -23,7 +23,6 @@ impl Excuse {
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
-            Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
@@ -64,7 +63,6 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
             }
-            Excuse::ClocksSetForward => Fault::ClockJump.times() > 0,
             Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
         }
     }

@@ -82,6 +82,7 @@ mod renewals;
 mod scenes;
 mod setup;
 mod sink;
+mod skew;
 mod stage;
 mod story;
 mod summaries;

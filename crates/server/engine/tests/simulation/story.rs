@@ -1,6 +1,6 @@
 //! A cluster, its writers, and what happens to them.
 
-use super::coverage::{Excuse, Fault};
+use super::coverage::Fault;
 use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
@@ -10,7 +10,7 @@ use super::sink::Sink;
 use super::unkeyed::{self, UnkeyedWriters};
 use super::writers::{Clients, write_all};
 use cluster::MemberId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 use test_cluster::net::Net;
@@ -20,6 +20,9 @@ use tokio::task::JoinSet;
 
 /// Seconds by which a clock may be ahead or behind.
 const SKEW_MAX: i64 = 3600;
+
+/// Members trust a time that is up to a minute ahead, and a run can take 90 seconds more.
+const SMALL_SKEW_MAX: Duration = Duration::from_secs(150);
 
 /// Longest time of faults. Then all is well again, and the writers write what is left.
 const FAULTS_MAX: Duration = Duration::from_secs(8);
@@ -45,8 +48,8 @@ pub struct Story {
     pub orders: JoinSet<()>,
     /// The member that is to leave the cluster.
     pub removed: Option<MemberId>,
-    /// The most nanoseconds by which a clock was ahead.
-    skew: i64,
+    /// The times by which clocks have been ahead.
+    skews: BTreeSet<Duration>,
     /// Writers choose a member at random even if members can be isolated. Otherwise each then has a fixed member.
     pub is_scattered: bool,
     /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
@@ -107,7 +110,7 @@ impl Story {
             hardware,
             orders: JoinSet::new(),
             removed: None,
-            skew: 0,
+            skews: BTreeSet::new(),
             pager: None,
             is_scattered: false,
             is_reordered: false,
@@ -411,16 +414,22 @@ impl Story {
         Fault::ClockJump.count();
         self.log.note(format!("the clock of {} is {seconds} s ahead", name(self.members[at].id)));
         self.members[at].set_clock(seconds * 1_000_000_000);
-        self.skew = self.skew.max(self.members[at].clock_offset);
+        self.skews.extend(u64::try_from(seconds).map(Duration::from_secs));
     }
 
-    /// Sets all clocks to the latest time that any has shown, so that the timers of groups and escalations end.
     pub fn synchronise_clocks(&mut self) {
-        if self.members.iter().any(|member| member.clock_offset != self.skew) {
-            Excuse::ClocksSetForward.count();
-        }
         for member in self.members.iter_mut() {
-            member.set_clock(self.skew);
+            member.set_clock(0);
+        }
+    }
+
+    /// Waits for the timers from clocks that were slightly ahead. Those from clocks that were far ahead must delay nothing.
+    pub async fn outlast_small_skews(&self) {
+        let begun = Instant::now();
+        for skew in &self.skews {
+            if *skew < begun.elapsed() + SMALL_SKEW_MAX {
+                tokio::time::sleep_until((begun + *skew).into()).await;
+            }
         }
     }
 
