@@ -126,7 +126,8 @@ fn brought(run: &mut Run, who: usize) -> Outcome {
     let member = run.cluster.member(who)?;
     wait::until("the points to be with the others", BACK, || {
         let problems = member.json("/kapacitor/v1/cluster")?["problems"].to_string();
-        if problems.contains(" backfilled ") { Ok(()) } else { Err(problems) }
+        let has_rejoined = problems.contains(" was isolated ") && !problems.contains(" has been isolated ");
+        if has_rejoined { Ok(()) } else { Err(problems) }
     })
 }
 
