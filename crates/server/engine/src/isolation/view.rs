@@ -121,7 +121,9 @@ impl ViewMonitor {
         let now = clock.now();
         let gets_points = self.coverage.written_at.is_some_and(|at| now - at < IDLE_AFTER);
         let has_no_writers = !gets_points && self.started.elapsed() >= FIRST_WRITE_TIMEOUT;
-        let is_proven = has_no_writers || self.coverage.census(now).is_mostly_incomplete();
+
+        // Writers that merely pause prove nothing: this member may have had all their points.
+        let is_proven = has_no_writers || self.coverage.census(now).is_mostly_shared();
         block_in_place(|| self.host.replicated.follow_observations(gets_points, is_proven));
         Ok(())
     }
