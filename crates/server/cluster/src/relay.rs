@@ -1,7 +1,8 @@
-//! Reaches a member through a third one while the direct link is down.
+//! Reaches a member through others while the direct link is down.
 //!
-//! A relayed request has the kind [`kind::RELAY`] and starts with an [`Envelope`]. The relay forwards it over its own direct
-//! link, so a request takes at most two hops. The target trusts the relay to name the origin, as it trusts any member.
+//! A relayed request has the kind [`kind::RELAY`] and starts with an [`Envelope`]. The relay forwards it over its own route,
+//! which may lead to another relay. A route lasts only while pings reach the target over it, so loops do not persist. The target
+//! trusts the relay to name the origin, as it trusts any member.
 
 use crate::carrier::{Carrier, CarryError, Frames, MemberId, Receiver, Topic, kind};
 use bytes::{Buf, BufMut, Bytes};
@@ -18,12 +19,15 @@ const PING_TIMEOUT: Duration = Duration::from_millis(500);
 /// A relay waits this much longer than the origin, so that the origin sees a timeout and not a refusal.
 const FORWARD_MARGIN: Duration = Duration::from_secs(1);
 
+/// A request passes at most this many relays. Routes that change concurrently can form a loop.
+const HOP_LIMIT: u8 = 8;
+
 /// A [`Carrier`] that sends over each member's current route. Streams and uploads end when their route changes.
 #[derive(Clone)]
 pub struct Relay {
     me: MemberId,
     direct: Arc<dyn Carrier>,
-    /// The relay for each member that is not reached directly.
+    /// The first relay for each member that is not reached directly.
     routes: watch::Sender<BTreeMap<MemberId, MemberId>>,
 }
 
@@ -32,7 +36,10 @@ pub struct Relay {
 pub(crate) struct Envelope {
     pub from: MemberId,
     pub to: MemberId,
+    /// Encoded in three bytes.
     pub kind: u32,
+    /// The relays passed so far. Zero on the hop to the target, because release 0.4 reads this byte as part of `kind`.
+    pub relays: u8,
     /// The timeout of a call.
     pub millis: u32,
 }
@@ -44,7 +51,8 @@ impl Envelope {
         let mut out = Vec::with_capacity(Self::BYTES + body.len());
         out.put_u64_le(self.from);
         out.put_u64_le(self.to);
-        out.put_u32_le(self.kind);
+        out.put_uint_le(self.kind.into(), 3);
+        out.put_u8(self.relays);
         out.put_u32_le(self.millis);
         out.put_slice(body);
         out.into()
@@ -56,7 +64,16 @@ impl Envelope {
         }
         let from = bytes.get_u64_le();
         let to = bytes.get_u64_le();
-        Ok((Envelope { from, to, kind: bytes.get_u32_le(), millis: bytes.get_u32_le() }, bytes))
+        let kind = bytes.get_uint_le(3) as u32;
+        Ok((Envelope { from, to, kind, relays: bytes.get_u8(), millis: bytes.get_u32_le() }, bytes))
+    }
+
+    /// The member to which a relay with the route `via` forwards the request, and the envelope for that hop.
+    fn next_hop(self, via: Option<MemberId>) -> (MemberId, Envelope) {
+        match via {
+            Some(via) => (via, Envelope { relays: self.relays.saturating_add(1), ..self }),
+            None => (self.to, Envelope { relays: 0, ..self }),
+        }
     }
 }
 
@@ -66,6 +83,39 @@ pub enum Path {
     Direct,
     Via(MemberId),
     None,
+}
+
+/// A stream or an upload that is about to cross one link.
+struct Hop {
+    to: MemberId,
+    topic: Topic,
+    sent: BoxStream<'static, Bytes>,
+    /// Resolves when the route changes.
+    rerouted: BoxFuture<'static, CarryError>,
+}
+
+impl Hop {
+    fn stream(self, direct: &dyn Carrier) -> BoxFuture<'static, Result<Frames, CarryError>> {
+        let Hop { to, topic, sent, mut rerouted } = self;
+        let opened = direct.stream(to, topic, sent);
+        Box::pin(async move {
+            tokio::select! {
+                frames = opened => Ok(frames?.take_until(rerouted).boxed()),
+                error = &mut rerouted => Err(error),
+            }
+        })
+    }
+
+    fn upload(self, direct: &dyn Carrier) -> BoxFuture<'static, Result<Bytes, CarryError>> {
+        let Hop { to, topic, sent, rerouted } = self;
+        let uploaded = direct.upload(to, topic, sent);
+        Box::pin(async move {
+            tokio::select! {
+                response = uploaded => response,
+                error = rerouted => Err(error),
+            }
+        })
+    }
 }
 
 impl Relay {
@@ -106,7 +156,7 @@ impl Relay {
         receiver: Arc<dyn Receiver>,
         admits: impl Fn(MemberId) -> bool + Send + Sync + 'static,
     ) -> Arc<dyn Receiver> {
-        Arc::new(Service { me: self.me, direct: self.direct.clone(), receiver, admits: Arc::new(admits) })
+        Arc::new(Service { relay: self.clone(), receiver, admits: Arc::new(admits) })
     }
 
     fn call_via(
@@ -119,17 +169,12 @@ impl Relay {
     ) -> BoxFuture<'static, Result<Bytes, CarryError>> {
         let Some(via) = via else { return self.direct.call(to, topic, body, limit) };
         let millis = u32::try_from(limit.as_millis()).unwrap_or(u32::MAX);
-        let body = Envelope { from: self.me, to, kind: topic.kind, millis }.wrap(&body);
+        let body = Envelope { from: self.me, to, kind: topic.kind, relays: 0, millis }.wrap(&body);
         self.direct.call(via, Topic { kind: kind::RELAY, ..topic }, body, limit)
     }
 
-    /// The first hop of a stream or an upload over the current route, and a future that resolves when that route changes.
-    fn first_hop(
-        &self,
-        to: MemberId,
-        topic: Topic,
-        sent: BoxStream<'static, Bytes>,
-    ) -> ((MemberId, Topic, BoxStream<'static, Bytes>), BoxFuture<'static, CarryError>) {
+    /// The current route to a member, and a future that resolves when it changes.
+    fn watch_route(&self, to: MemberId) -> (Option<MemberId>, BoxFuture<'static, CarryError>) {
         let mut routes = self.routes.subscribe();
         let via = routes.borrow().get(&to).copied();
         let rerouted = async move {
@@ -139,10 +184,26 @@ impl Relay {
                 why: "its route has changed".to_owned(),
             }
         };
+        (via, rerouted.boxed())
+    }
 
-        let Some(via) = via else { return ((to, topic, sent), rerouted.boxed()) };
-        let envelope = Envelope { from: self.me, to, kind: topic.kind, millis: 0 };
-        ((via, Topic { kind: kind::RELAY, ..topic }, enveloped(envelope, sent)), rerouted.boxed())
+    fn first_hop(&self, to: MemberId, topic: Topic, sent: BoxStream<'static, Bytes>) -> Hop {
+        let (via, rerouted) = self.watch_route(to);
+        let Some(via) = via else { return Hop { to, topic, sent, rerouted } };
+
+        let envelope = Envelope { from: self.me, to, kind: topic.kind, relays: 0, millis: 0 };
+        Hop {
+            to: via,
+            topic: Topic { kind: kind::RELAY, ..topic },
+            sent: enveloped(envelope, sent),
+            rerouted,
+        }
+    }
+
+    fn onward_hop(&self, envelope: Envelope, topic: Topic, received: Frames) -> Hop {
+        let (via, rerouted) = self.watch_route(envelope.to);
+        let (to, envelope) = envelope.next_hop(via);
+        Hop { to, topic, sent: enveloped(envelope, until_error(received)), rerouted }
     }
 }
 
@@ -163,14 +224,7 @@ impl Carrier for Relay {
         topic: Topic,
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Frames, CarryError>> {
-        let ((hop, topic, sent), mut rerouted) = self.first_hop(to, topic, sent);
-        let opened = self.direct.stream(hop, topic, sent);
-        Box::pin(async move {
-            tokio::select! {
-                frames = opened => Ok(frames?.take_until(rerouted).boxed()),
-                error = &mut rerouted => Err(error),
-            }
-        })
+        self.first_hop(to, topic, sent).stream(&*self.direct)
     }
 
     fn upload(
@@ -179,14 +233,7 @@ impl Carrier for Relay {
         topic: Topic,
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Bytes, CarryError>> {
-        let ((hop, topic, sent), rerouted) = self.first_hop(to, topic, sent);
-        let uploaded = self.direct.upload(hop, topic, sent);
-        Box::pin(async move {
-            tokio::select! {
-                response = uploaded => response,
-                error = rerouted => Err(error),
-            }
-        })
+        self.first_hop(to, topic, sent).upload(&*self.direct)
     }
 }
 
@@ -201,8 +248,7 @@ fn until_error(frames: Frames) -> BoxStream<'static, Bytes> {
 
 #[derive(Clone)]
 struct Service {
-    me: MemberId,
-    direct: Arc<dyn Carrier>,
+    relay: Relay,
     receiver: Arc<dyn Receiver>,
     admits: Arc<dyn Fn(MemberId) -> bool + Send + Sync>,
 }
@@ -214,9 +260,11 @@ impl Service {
             return Err("you are not a member of this cluster".to_owned());
         }
 
-        let needs_second_relay = envelope.to != self.me && envelope.from != hop;
-        if envelope.kind == kind::RELAY || needs_second_relay {
-            return Err("a request is relayed only once".to_owned());
+        if envelope.kind == kind::RELAY {
+            return Err("a relayed request has a second envelope".to_owned());
+        }
+        if envelope.from == self.relay.me || envelope.relays >= HOP_LIMIT {
+            return Err("the route has a loop or too many relays".to_owned());
         }
         Ok((envelope, body))
     }
@@ -235,13 +283,14 @@ impl Receiver for Service {
             _ => return self.receiver.call(from, topic, body),
         }
 
-        match self.open(from, body.clone()) {
-            Ok((Envelope { from, to, kind, .. }, body)) if to == self.me => {
+        match self.open(from, body) {
+            Ok((Envelope { from, to, kind, .. }, body)) if to == self.relay.me => {
                 self.call(from, Topic { kind, ..topic }, body)
             }
-            Ok((Envelope { to, millis, .. }, _)) => {
-                let limit = Duration::from_millis(millis.into()) + FORWARD_MARGIN;
-                let response = self.direct.call(to, topic, body, limit);
+            Ok((envelope, body)) => {
+                let limit = Duration::from_millis(envelope.millis.into()) + FORWARD_MARGIN;
+                let (hop, envelope) = envelope.next_hop(self.relay.via(envelope.to));
+                let response = self.relay.direct.call(hop, topic, envelope.wrap(&body), limit);
                 response.map(|response| response.map_err(|error| error.to_string())).boxed()
             }
             Err(why) => ready(Err(why)).boxed(),
@@ -261,11 +310,11 @@ impl Receiver for Service {
         let service = self.clone();
         Box::pin(async move {
             let envelope @ Envelope { from, to, kind, .. } = service.open_first(from, &mut received).await?;
-            if to == service.me {
+            if to == service.relay.me {
                 return service.receiver.stream(from, Topic { kind, ..topic }, received).await;
             }
-            let opened = service.direct.stream(to, topic, enveloped(envelope, until_error(received))).await;
-            opened.map(until_error).map_err(|error| error.to_string())
+            let opened = service.relay.onward_hop(envelope, topic, received).stream(&*service.relay.direct);
+            opened.await.map(until_error).map_err(|error| error.to_string())
         })
     }
 
@@ -282,11 +331,11 @@ impl Receiver for Service {
         let service = self.clone();
         Box::pin(async move {
             let envelope @ Envelope { from, to, kind, .. } = service.open_first(from, &mut received).await?;
-            if to == service.me {
+            if to == service.relay.me {
                 return service.receiver.upload(from, Topic { kind, ..topic }, received).await;
             }
-            let uploaded = service.direct.upload(to, topic, enveloped(envelope, until_error(received))).await;
-            uploaded.map_err(|error| error.to_string())
+            let uploaded = service.relay.onward_hop(envelope, topic, received).upload(&*service.relay.direct);
+            uploaded.await.map_err(|error| error.to_string())
         })
     }
 }

@@ -25,7 +25,7 @@ fn formats_are_unchanged() {
         samples.constants("kind of call", "server/cluster/src/carrier.rs");
         samples.bytes(
             "relay envelope",
-            &crate::relay::Envelope { from: 1, to: 2, kind: 3, millis: 4 }.wrap(b"body"),
+            &crate::relay::Envelope { from: 1, to: 2, kind: 3, relays: 0, millis: 4 }.wrap(b"body"),
         );
         samples.bytes(
             "metadata keys",
