@@ -518,13 +518,14 @@ pub enum Command {
         fork: u64,
         alerts: Vec<(Name, alerting::Alert)>,
     },
-    /// Records where a shard's log ended when its leader began: see [`crate::terms`].
+    /// Records where a shard's log ended when its leader began: see [`crate::terms`]. Needs cluster version 5.
     BeginTerm {
         shard: u32,
         term: u64,
         last_index: u64,
     },
     /// Like [`Command::PublishCountedEvents`], but ignores the events of entries that a later leader of their shard lacks.
+    /// Needs cluster version 5.
     PublishEventsOfTerms {
         order: Order,
         events: Vec<(Arc<Event>, u64)>,

@@ -26,6 +26,11 @@ impl Catalog {
         self.roster.version()
     }
 
+    /// Whether the commands, calls and log entries that cluster version 5 adds may be used.
+    pub fn has_version_5(&self) -> bool {
+        self.version() >= 5
+    }
+
     /// Whether the version must rise before this build can do more than follow the log and manage members.
     pub fn is_outdated(&self) -> bool {
         self.version() < OLDEST

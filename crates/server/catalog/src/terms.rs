@@ -8,9 +8,6 @@ use crate::{Catalog, Outcome};
 use model::Identity;
 use std::collections::BTreeMap;
 
-/// The cluster version that has [`crate::Command::BeginTerm`] and [`crate::Command::PublishEventsOfTerms`].
-pub const TERMS_VERSION: u32 = 5;
-
 /// Terms that are kept for each shard. They also fence the leaders of all earlier terms.
 const TERMS_MAX: usize = 16;
 

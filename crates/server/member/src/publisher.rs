@@ -11,7 +11,6 @@ use crate::membership::Membership;
 use crate::wire::AppliedCommand;
 use alerting::Order;
 use catalog::Command;
-use catalog::terms::TERMS_VERSION;
 use effects::outlet::PublisherMessage;
 use limits::Failure;
 use model::{Event, EventState, Purpose};
@@ -101,7 +100,7 @@ fn command(host: &Host, membership: &dyn Membership, order: Order, events: &[Run
 
     let events = events.iter().map(|queued| (queued.event.clone(), queued.revision)).collect();
 
-    if membership.has_terms() && host.catalog().version() >= TERMS_VERSION {
+    if membership.has_terms() && host.catalog().has_version_5() {
         return Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits };
     }
 

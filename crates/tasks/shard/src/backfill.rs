@@ -2,13 +2,10 @@
 //! newer point of their series. The leader decides that and logs it, so that every replay gives the same results.
 //!
 //! The marks are [named writes](model::Entry::named) with reserved names. They therefore pass through every encoding of an
-//! entry, and a reader that only wants the points need not know them.
+//! entry, and a reader that only wants the points need not know them. They need cluster version 5.
 
 use model::{Entry, NamedWrite, SourceRun, Time};
 use std::ops::Range;
-
-/// The cluster version from which writes are marked.
-pub const MARKS_VERSION: u32 = 5;
 
 /// The name of the mark that every backfilled write has. Its range of lines is empty, and starts at the number of its [`Source`].
 const BACKFILLED: u64 = 0x4241_434b_0000_0000;

@@ -8,7 +8,7 @@ use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
 use model::codec::Decoder;
-use shard::backfill::{MARKS_VERSION, Source, mark_share};
+use shard::backfill::{Source, mark_share};
 use shard::directory::SharedDirectory;
 use shard::entry::{HEADER, Header, group, kind};
 use shard::taken::is_loopback;
@@ -44,7 +44,7 @@ impl Member {
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
 
-        let source = (self.catalog().version() >= MARKS_VERSION).then(|| Source::of_member(self.me()));
+        let source = self.catalog().has_version_5().then(|| Source::of_member(self.me()));
 
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0);

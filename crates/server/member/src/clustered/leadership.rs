@@ -5,7 +5,6 @@ use super::Member;
 use super::replica::GroupReplica;
 use crate::supervisor;
 use crate::wire::Order;
-use catalog::terms::TERMS_VERSION;
 use catalog::{Command, MemberStatus, ShardPlace};
 use cluster::raft::{Error as RaftError, Role, Status};
 use cluster::{MemberId, Topic, carrier};
@@ -165,7 +164,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
 /// count, so that the log can be padded beyond them.
 async fn fence(member: &Member, state: &mut Supervision) -> bool {
     let Some(command) = &state.fence else { return true };
-    if member.catalog().version() < TERMS_VERSION {
+    if !member.catalog().has_version_5() {
         return true;
     }
 
