@@ -218,6 +218,7 @@ impl Roster {
         }
 
         self.places.retain(|_, _| false);
+        self.terms.retain(|_, _| false);
         Ok(Outcome::Done)
     }
 

@@ -2,6 +2,9 @@
 //!
 //! A power failure can elect a leader that lacks committed entries. A former leader that has kept them may publish their
 //! events at any time, and the events of new entries at the same indexes would then count as replays.
+//!
+//! A shard's terms must never fall while they are recorded. A recovered shard continues above them, and a new group or cluster
+//! starts without them.
 
 use crate::members::Roster;
 use crate::{Catalog, Outcome};
@@ -18,8 +21,6 @@ impl Roster {
     pub(crate) fn begin_term(&mut self, shard: u32, term: u64, last_index: u64) -> Outcome {
         let starts = self.terms.get_or_default(shard);
 
-        // A recovered shard may continue in a lower term, and must not stay fenced.
-        starts.retain(|known, _| *known <= term);
         starts.entry(term).or_insert(last_index);
         if starts.len() > TERMS_MAX {
             starts.pop_first();
@@ -29,6 +30,11 @@ impl Roster {
 }
 
 impl Catalog {
+    /// The highest term that a leader of the shard has recorded; 0 if there is none.
+    pub fn last_term(&self, shard: u32) -> u64 {
+        self.roster.terms.get(&shard).and_then(|starts| starts.keys().next_back()).copied().unwrap_or(0)
+    }
+
     /// Whether a later leader began without the entry from which the leader of `term` made an event.
     pub(crate) fn is_entry_lost(&self, identity: Identity, term: u64) -> bool {
         let Some(starts) = self.roster.terms.get(&identity.shard) else { return false };
@@ -81,6 +87,7 @@ mod tests {
         assert_eq!(publish(&mut catalog, 5, 21), 21, "a leader replays before it records its term");
 
         begin(&mut catalog, 2, 30);
-        assert_eq!(publish(&mut catalog, 2, 31), 31, "the shard was recovered in a lower term");
+        assert_eq!(publish(&mut catalog, 2, 31), 21, "a late start of an earlier term removes no fence");
+        assert_eq!(catalog.last_term(0), 4);
     }
 }

@@ -177,7 +177,10 @@ impl Member {
                 self.change(&Command::RemoveMember { id, now }).await.map_err(cluster_error)?;
             }
 
-            let term = states.values().map(|state| state.term).max().unwrap_or_default() + 1;
+            // The lost voters may have recorded terms that no remaining replica knows, which would fence the new leader.
+            self.linearizable().await?;
+            let recorded = self.catalog().last_term(shard);
+            let term = states.values().map(|state| state.term).fold(recorded, u64::max) + 1;
             tracing::warn!(
                 shard,
                 member = plan.member,
