@@ -142,8 +142,9 @@ impl Retries {
         // After a stall or without quorum, the retry may have gone where the original is unknown. The rest is then dropped.
         while !progress.collect_commits() {
             let now = Instant::now();
-            let is_cut_off = self.membership.lost().is_some() || self.stalls.has_delayed(arrival, now);
-            if is_cut_off || !has_memory || now >= deadline {
+            // The last survivor gets the retry itself, and its log may already have the original.
+            let is_cut_off = self.membership.lost().is_some() && !self.membership.is_last_running();
+            if is_cut_off || self.stalls.has_delayed(arrival, now) || !has_memory || now >= deadline {
                 break;
             }
             sleep(PENDING_POLL_INTERVAL).await;

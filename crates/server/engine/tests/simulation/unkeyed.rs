@@ -4,15 +4,20 @@
 use super::coverage::{Excuse, Path};
 use super::member::Client;
 use super::oracle::{self, Verdict};
+use super::scenes::{cluster, leader};
+use super::stage::{ISOLATED_AFTER, Scene};
+use super::story::Story;
 use super::writers::{Clients, write_unkeyed};
+use engine::{Arrival, CLIENT_TIMEOUT_MIN, Engine, WriteError};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use test_support::chance::Chance;
+use test_support::{LIMIT, until_async};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 pub const TASK: &str = "unkeyed";
 pub const SCRIPT: &str =
@@ -155,11 +160,65 @@ impl UnkeyedWriters {
     }
 
     pub async fn check(&self, member: &Client, verdict: &mut Verdict) {
-        let shown = member.ask(|engine| async move { engine.endpoint(TASK, "n").await }).await.flatten();
-        let rows = shown.iter().flat_map(|(rows, _)| rows.iter().flatten());
-        let counts = oracle::counts(&oracle::sorted(rows.map(|row| &**row)));
+        let counts = counts_by_host(member).await;
         self.ledger.lock().compare(&counts, verdict);
     }
+}
+
+async fn counts_by_host(member: &Client) -> BTreeMap<String, usize> {
+    let shown = member.ask(|engine| async move { engine.endpoint(TASK, "n").await }).await.flatten();
+    let rows = shown.iter().flat_map(|(rows, _)| rows.iter().flatten());
+    oracle::counts(&oracle::sorted(rows.map(|row| &**row)))
+}
+
+/// One attempt to write a point for each of [`AGENTS`] hosts, whose names begin with `prefix`.
+async fn attempt_write(engine: Arc<Engine>, prefix: &'static str) -> Result<(), WriteError> {
+    let now = Instant::now();
+    let mut attempt = engine.attempt(Arrival { read: now, received: now, earliest: now, is_closed: false });
+    let mut write = engine.write("db", "rp", line::Precision::Second);
+    write.deduplicate_retry(&mut attempt);
+    for host in 0..AGENTS {
+        write.feed(format!("unkeyed,host={prefix}{host} value=1 1\n").as_bytes());
+    }
+
+    write.finish().await?;
+    attempt.responded();
+    Ok(())
+}
+
+/// The survivor leads a shard, so the original is in its log, uncommitted.
+#[test]
+fn a_retry_on_the_last_survivor_counts_once() {
+    super::scene(async || {
+        let mut cluster = cluster(3, store::Sync::Always, Some(ISOLATED_AFTER));
+        cluster.tune = |options| options.write_timeout = LIMIT;
+        let story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();
+        let mut scene = Scene::of(story).await;
+        scene.story.define_task(TASK, SCRIPT).await.unwrap();
+
+        let clients = [1, 2, 3].map(|id| scene.client(id));
+        let survivor = until_async("a leader", async || leader(&clients, Some(0)).await).await;
+        for id in (1..=3).filter(|id| *id != survivor.id) {
+            scene.kill(id).await;
+        }
+
+        let original = survivor.ask(|engine| async move {
+            timeout(CLIENT_TIMEOUT_MIN * 3 / 2, attempt_write(engine, "retried")).await
+        });
+        assert!(original.await.unwrap().is_err(), "the client times out");
+
+        survivor.until_isolated().await;
+        scene.on(survivor.id, |engine| attempt_write(engine, "retried")).await.unwrap();
+        scene.rejoin().await;
+
+        // Once these points show, each shard has processed all earlier ones.
+        scene.on(survivor.id, |engine| attempt_write(engine, "last")).await.unwrap();
+        until_async("all hosts", async || counts_by_host(&survivor).await.len() == 2 * AGENTS as usize).await;
+
+        let counts = counts_by_host(&survivor).await;
+        assert!(counts.values().all(|count| *count == 1), "{counts:?}");
+        scene.story.close().await;
+    });
 }
 
 #[test]
