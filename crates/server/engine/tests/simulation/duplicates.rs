@@ -13,8 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-/// A member that is cut off or stalled can act as the owner of a receiver for this long.
-const OVERLAP_MAX: Duration = Duration::from_secs(2);
+/// A member that is cut off can act as the owner of a receiver for this long: it needs up to two seconds to miss its leader, and
+/// pauses after two more.
+const OVERLAP_MAX: Duration = Duration::from_secs(4);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sender {

@@ -257,6 +257,9 @@ impl Member {
         runtime.shutdown_background();
 
         if power_off {
+            // The catalog's thread can still apply a result that the disk then loses.
+            self.cluster.senders.interrupt_process(process, &engine);
+
             // In this order: the log wakes the threads that wait for a flush, and nothing that they save may last.
             let (log, state) = engine.disk();
             state.simulated().power_off();

@@ -113,11 +113,15 @@ impl Senders {
         processes.len() - 1
     }
 
-    pub fn note_crash(&self, process: usize, engine: &Engine) {
-        self.processes.lock()[process] = Weak::new();
+    pub fn interrupt_process(&self, process: usize, engine: &Engine) {
         for (sender, held) in held_by_process(process, engine) {
             self.in_flight.lock().interrupt(sender, held.all());
         }
+    }
+
+    pub fn note_crash(&self, process: usize, engine: &Engine) {
+        self.processes.lock()[process] = Weak::new();
+        self.interrupt_process(process, engine);
 
         let pending = of_sink(engine.catalog().deliveries());
         self.in_flight.lock().note_crash(process, pending);
