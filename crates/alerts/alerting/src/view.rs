@@ -23,10 +23,21 @@ pub struct PartialView {
     pub since: u64,
     /// When the view began.
     pub began: Time,
-    /// Its writers are known to use other members too, or to have left. Until then it may still turn out to have all points.
-    pub is_proven: bool,
+    pub writers: Writers,
     /// The tasks and names of the alert nodes whose input missing points distort, such as deadmen.
     pub counting_nodes: BTreeSet<(Name, Name)>,
+}
+
+/// Why a view is partial.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Writers {
+    /// The member may still turn out to have all points.
+    #[default]
+    Unknown,
+    /// Their points have gaps, so they use other members too.
+    Shared,
+    /// They no longer write here. That does not show that the member lacks any point from before.
+    Gone,
 }
 
 /// The last time that the source of a firing alert has reported to this isolated member.
@@ -48,6 +59,10 @@ pub struct QueueSelection {
 }
 
 impl PartialView {
+    fn is_proven(&self) -> bool {
+        self.writers != Writers::Unknown
+    }
+
     fn counts(&self, task: &Name, node: &Name) -> bool {
         self.counting_nodes.contains(&(task.clone(), node.clone()))
     }
@@ -61,7 +76,7 @@ impl PartialView {
 
         // A recovery keeps a cluster that had no quorum from reminding of the alert.
         self.counts(&alert.source.task, &alert.source.node)
-            || (self.is_proven && alert.is_firing() && !is_routed)
+            || (self.is_proven() && alert.is_firing() && !is_routed)
     }
 }
 
@@ -95,9 +110,10 @@ impl Alerting {
         self.holds.changed.insert(Hold::Unconfirmed);
     }
 
-    /// Whether this member's view has been partial throughout its isolation, and not only because that was short.
-    pub fn has_had_only_a_share(&self) -> bool {
-        self.partial_view.as_ref().is_some_and(|view| view.is_proven && Some(view.since) == self.rejoins.fork)
+    /// Why this member's view has been partial throughout its isolation. `Unknown` if it has not.
+    pub fn writers_throughout(&self) -> Writers {
+        let view = self.partial_view.as_ref().filter(|view| Some(view.since) == self.rejoins.fork);
+        view.map_or(Writers::Unknown, |view| view.writers)
     }
 
     /// Whether a firing alert may have ended long ago, because this member's writers have left since its last report.
@@ -187,7 +203,7 @@ impl Alerting {
             let is_past = later_events > 0 && self.raised_alert(delivery).is_none();
             if self.may_send_event(delivery, now) {
                 sendable.push(delivery.id);
-            } else if !sendable.is_empty() || (is_past && view.is_proven) {
+            } else if !sendable.is_empty() || (is_past && view.is_proven()) {
                 obsolete.push(delivery.id);
             }
         }

@@ -28,9 +28,6 @@ use tokio::task::unconstrained;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64_with_seed};
 
-/// The cluster version that has the calls of this module.
-const CALLS_VERSION: u32 = 5;
-
 /// A client that goes sooner after its request has not timed out. It does not wait for responses, and never retries.
 pub const CLIENT_TIMEOUT_MIN: Duration = Duration::from_millis(900);
 
@@ -109,8 +106,7 @@ impl Retries {
         self.host.spawn_on(&self.runtime, async move {
             sleep(ANNOUNCE_DELAY).await;
             let digests = std::mem::take(&mut *retries.unannounced.lock());
-            let version = retries.host.catalog().version();
-            if version >= CALLS_VERSION {
+            if retries.host.catalog().has_version_5() {
                 let member = retries.host.replicated.me;
                 retries.membership.call_all(&AnnounceWrites { member, digests }).await;
             }

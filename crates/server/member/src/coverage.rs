@@ -27,8 +27,14 @@ const OVERDUE_AFTER: f64 = 1.5;
 const JUDGED_AFTER: f64 = 2.5;
 const MEMORY: f64 = 12.0;
 
+/// In the same intervals. Even a single series that uses five members in turn has written here by then.
+const ABSENT_AFTER: f64 = 5.5;
+
 /// Between all points of a series, and the half that each of two members gets.
 const COMPLETE_SHARE: f64 = 0.75;
+
+/// Writes that have waited for the isolation are logged within this time. Their writers may have left.
+const WAITING_WRITES: Time = 2 * SECOND;
 
 /// The shard of a series, and its number there. An isolated member continues the cluster's numbers.
 type SeriesKey = (u32, u32);
@@ -96,6 +102,7 @@ pub struct Coverage {
     next: Vec<u64>,
     /// The clock of the latest write.
     pub written_at: Option<Time>,
+    began: Time,
 }
 
 impl Baseline {
@@ -187,9 +194,9 @@ impl Cadence {
 
 impl Coverage {
     /// Begins with the entries that are logged from now on.
-    pub fn new(baseline: Baseline, log: &Log, shards: u32) -> Coverage {
+    pub fn new(baseline: Baseline, log: &Log, shards: u32, now: Time) -> Coverage {
         let next = (0..shards).map(|shard| tail::end(log, shard)).collect();
-        Coverage { baseline, spans: BTreeMap::new(), next, written_at: None }
+        Coverage { baseline, spans: BTreeMap::new(), next, written_at: None, began: now }
     }
 
     pub fn read_new_entries(&mut self, log: &Log) {
@@ -218,6 +225,18 @@ impl Coverage {
                 span.first = std::mem::replace(&mut span.middle, span.last);
             }
         }
+    }
+
+    /// Whether writers use this member, but none of the regular series does. If it had a share of the writes, they would.
+    pub fn is_only_sporadic(&self, now: Time) -> bool {
+        let last_regular = self.spans.values().map(|span| span.last.clock).fold(self.began, Time::max);
+        if self.written_at <= Some(last_regular + WAITING_WRITES) {
+            return false;
+        }
+
+        let is_absent =
+            |cadence: &&Cadence| (now - last_regular) as f64 > ABSENT_AFTER * cadence.interval as f64;
+        self.baseline.0.values().filter(is_absent).count() * 2 > self.baseline.0.len()
     }
 
     pub fn census(&self, now: Time) -> Census {

@@ -8,7 +8,7 @@ use crate::timers::{self, Timers};
 use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
-use alerting::view::PartialView;
+use alerting::view::{PartialView, Writers};
 use catalog::received::RECEIVED;
 use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
@@ -286,10 +286,10 @@ impl ReplicatedState {
     }
 
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
-    pub fn follow_observations(&self, gets_points: bool, is_proven: bool) {
+    pub fn follow_observations(&self, gets_points: bool, writers: Writers) {
         let mut catalog = self.catalog.write();
         if let Some(view) = &mut catalog.alerting_mut().partial_view {
-            view.is_proven = is_proven;
+            view.writers = writers;
         }
         catalog.alerting_mut().age_observations(self.notifier.clock.wall(), gets_points);
         self.notifier.collect(&mut catalog);

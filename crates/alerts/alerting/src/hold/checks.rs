@@ -35,7 +35,7 @@ struct HoldCheck<'a> {
 pub(crate) struct GroupRecoveries {
     /// No alert fires, but this member is isolated and cannot close the group.
     pub is_kept_open: bool,
-    /// An alert has ended that the receiver is known to have as firing.
+    /// An alert has ended, and no notification has reported that.
     pub has_new_recovery: bool,
     pub has_unheld_alert: bool,
     /// An alert waits for a backfill, and the receiver is not known to have it as firing.
@@ -92,6 +92,22 @@ impl Alerting {
     pub(crate) fn recovery_hold(&self, key: &AlertKey) -> Option<Hold> {
         let lacks_points = self.partial_view.is_some() || self.awaits_backfill(&key.topic, &key.id);
         lacks_points.then_some(Hold::Unconfirmed)
+    }
+
+    /// Whether this member is isolated, and may have missed an alert's recovery. It then leaves the alert out of routed
+    /// notifications to the receivers that already have it.
+    pub(crate) fn may_have_recovered_elsewhere(&self, key: &AlertKey) -> bool {
+        if !self.mode().is_isolated() {
+            return false;
+        }
+
+        // No source reports a summary.
+        let Some(alert) = self.topics.by_key(key).filter(|alert| !alert.source.is_summary()) else {
+            return self.partial_view.is_some();
+        };
+        HoldCheck { state: self, topic: &key.topic, alert, now: self.clock }
+            .unreported_in_isolation()
+            .is_some()
     }
 
     /// The hold on the correction of what an isolated member has sent. It waits for all backfills, so that one is enough.

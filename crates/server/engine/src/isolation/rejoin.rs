@@ -3,6 +3,7 @@
 
 use super::on_call::Phase;
 use crate::engine::Engine;
+use alerting::view::Writers;
 use catalog::Command;
 use catalog::rejoin::Report;
 use futures::future::try_join_all;
@@ -54,9 +55,9 @@ impl Engine {
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
 
         // If this member has only ever had a share of the points, the others' deadmen have not missed any host.
-        let may_have_own_hosts = !isolated.catalog().alerting().has_had_only_a_share();
+        let may_have_own_hosts = isolated.catalog().alerting().writers_throughout() == Writers::Unknown;
         let announce = || async move {
-            if may_have_own_hosts || !self.has_version_5() {
+            if may_have_own_hosts || !self.catalog().has_version_5() {
                 let gap = shard::clock::wall() - since * 1_000_000_000;
                 Backfilling(gap).announce(&self.host, &*self.membership).await;
             }
@@ -86,7 +87,7 @@ impl Engine {
         };
         self.membership.set_write_target(WriteTarget::Cluster);
         tokio::join!(announce(), self.wait_for_events());
-        if self.has_version_5() {
+        if self.catalog().has_version_5() {
             self.adopt_alerts(isolated, fork).await?;
         }
         self.merge_on_call(isolated, Phase::Complete).await?;
@@ -100,10 +101,6 @@ impl Engine {
 
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(RejoinSummary { points, differing: self.correct().await? })
-    }
-
-    fn has_version_5(&self) -> bool {
-        self.catalog().version() >= 5
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.
@@ -200,7 +197,7 @@ impl Engine {
         };
 
         for reports in at_least_one(sized_parts(reports, Report::bytes)) {
-            let command = if self.has_version_5() {
+            let command = if self.catalog().has_version_5() {
                 Command::MergeIsolation { member, fork, reports }
             } else {
                 Command::MergeReports { member, fork, reports }

@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use alert_types::DropReason;
-use alerting::view::PartialView;
+use alerting::view::{PartialView, Writers};
 use catalog::Command;
 use limits::Failure;
 use member::coverage::Coverage;
@@ -56,7 +56,8 @@ pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(
     }
 
     if !isolated.options().is_quiet() {
-        let coverage = Coverage::new(baseline, &host.recovery.log, host.options.shards);
+        let coverage =
+            Coverage::new(baseline, &host.recovery.log, host.options.shards, host.recovery.clock.now());
         let monitor = ViewMonitor {
             host: host.clone(),
             membership: isolated.membership.clone(),
@@ -90,7 +91,7 @@ fn partial_view(host: &Host, since: u64) -> PartialView {
     PartialView {
         since,
         began: host.recovery.clock.wall(),
-        is_proven: false,
+        writers: Writers::Unknown,
         counting_nodes: nodes.into_keys().collect(),
     }
 }
@@ -122,9 +123,14 @@ impl ViewMonitor {
         let gets_points = self.coverage.written_at.is_some_and(|at| now - at < IDLE_AFTER);
         let has_no_writers = !gets_points && self.started.elapsed() >= FIRST_WRITE_TIMEOUT;
 
-        // Writers that merely pause prove nothing: this member may have had all their points.
-        let is_proven = has_no_writers || self.coverage.census(now).is_mostly_shared();
-        block_in_place(|| self.host.replicated.follow_observations(gets_points, is_proven));
+        let writers = if self.coverage.census(now).is_mostly_shared() {
+            Writers::Shared
+        } else if has_no_writers {
+            Writers::Gone
+        } else {
+            Writers::Unknown
+        };
+        block_in_place(|| self.host.replicated.follow_observations(gets_points, writers));
         Ok(())
     }
 
@@ -151,12 +157,13 @@ impl ViewMonitor {
     }
 
     fn is_full(&self, was_full: bool) -> bool {
-        let census = self.coverage.census(self.host.recovery.clock.now());
+        let now = self.host.recovery.clock.now();
+        let census = self.coverage.census(now);
         if self.cluster.is_last_running() {
             return true;
         }
         if !was_full {
-            return census.is_mostly_complete();
+            return census.is_mostly_complete() || self.coverage.is_only_sporadic(now);
         }
 
         // Silence is what deadmen must report, so it does not end a full view. During a rejoin it does, because a proxy then moves

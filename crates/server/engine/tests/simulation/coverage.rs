@@ -129,8 +129,6 @@ counted! {
         OvertakenBeforeBackfill,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
-        /// A member with a full view lists an alert of a routed group that has recovered on the other side.
-        StaleAlertInGroup,
         /// A member with a full view reminds of an alert that it has confirmed, and whose recovery went to the cluster.
         ReminderAfterMove,
         /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.

@@ -190,7 +190,13 @@ impl Story {
 
         let mut faults = self.cluster.senders.faults();
         faults.unflushed.clone_from(&self.unflushed);
-        let evidence = Evidence { faults, merged: rejoins.merged, overtaken, late_since: self.late_since() };
+        let evidence = Evidence {
+            faults,
+            merged: rejoins.merged,
+            overtaken,
+            has_share: rejoins.has_share,
+            late_since: self.late_since(),
+        };
         let mut verdict = reference.compare(&rows, &levels(&agreed), &self.sink.arrivals(), &evidence);
         self.unkeyed.check(client, &mut verdict).await;
 

@@ -23,7 +23,6 @@ impl Excuse {
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
-            Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
             Excuse::RepeatAfterRename => {
@@ -53,7 +52,6 @@ impl Excuse {
             | Excuse::ShiftedByLatePoints
             | Excuse::OutOfOrder
             | Excuse::OvertakenBeforeBackfill
-            | Excuse::StaleAlertInGroup
             | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,
             Excuse::RepeatWithoutData => has_changed_owners,

@@ -78,6 +78,7 @@ mod points;
 mod posts;
 mod power;
 mod rejoins;
+mod relays;
 mod renewals;
 mod scenes;
 mod setup;

@@ -3,8 +3,11 @@
 use super::member::{SHARDS, name};
 use super::scenes::leader;
 use super::stage::Scene;
+use super::writers::write_lines;
 use serde_json::Value;
-use test_engine::receivers::{CRITICAL, OK, WARNING};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use test_engine::receivers::{CRITICAL, OK, WARNING, point};
 use test_support::until_async;
 
 /// Waits until the only field at the endpoint `n` of a task has this value.
@@ -84,4 +87,36 @@ fn a_backfill_does_not_reset_a_state_duration() {
         wait_for_value(&scene, "t", 4.0).await;
         scene.story.close().await;
     });
+}
+
+async fn recover_on_both_sides([first, second]: [u64; 2]) {
+    let mut scene = Scene::open(3).await;
+    scene.story.isolate(3).await;
+    for (member, level, time) in [(first, CRITICAL, 1), (first, OK, 3), (second, WARNING, 2), (second, OK, 3)]
+    {
+        let client = scene.client(member);
+        let line = point("m", "h", level, 1_700_000_000 + time);
+        until_async("a write", async || write_lines(&client, line.clone(), line.clone()).await).await;
+        scene.wait_for(&["h"], level).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+
+    scene.settle().await;
+    for receiver in ["script", "topic", "published", "escalated", "grouped", "routed"] {
+        let mut keys = BTreeSet::new();
+        let mut distinct = scene.story.receivers.accepted(receiver);
+        distinct.retain(|notification| keys.insert(notification.key.clone()));
+        assert_eq!(distinct.last().unwrap().level, OK, "{distinct:#?}");
+    }
+    scene.story.close().await;
+}
+
+#[test]
+fn a_receiver_that_drops_the_isolated_members_copy_of_a_recovery_is_corrected() {
+    super::scene(async || recover_on_both_sides([1, 3]).await);
+}
+
+#[test]
+fn a_receiver_that_drops_the_majoritys_copy_of_a_recovery_is_corrected() {
+    super::scene(async || recover_on_both_sides([3, 1]).await);
 }

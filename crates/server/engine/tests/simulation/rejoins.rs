@@ -2,6 +2,7 @@
 
 use super::oracle::EventKey;
 use super::points::SINK_HANDLER;
+use alerting::view::Writers;
 use catalog::rejoin::Report;
 use engine::Engine;
 use model::{Level, Time};
@@ -13,6 +14,8 @@ pub struct Rejoins {
     queued: BTreeMap<EventKey, BTreeSet<u64>>,
     /// The deliveries to the sink that members had to merge into the cluster's log.
     pub merged: BTreeSet<EventKey>,
+    /// A member has backfilled its points as a share.
+    pub has_share: bool,
 }
 
 pub fn event_key(id: &str, time: Time, level: Level) -> EventKey {
@@ -30,6 +33,7 @@ impl Rejoins {
         };
 
         let catalog = rejoining.catalog();
+        seen.has_share = catalog.alerting().writers_throughout() == Writers::Shared;
         for delivery in catalog.deliveries() {
             let state = &delivery.event.state;
             seen.queued
@@ -52,6 +56,7 @@ impl Rejoins {
             self.queued.entry(event).or_default().extend(members);
         }
         self.merged.extend(other.merged);
+        self.has_share |= other.has_share;
     }
 
     /// The queued events that the cluster never accepted, because it had a later one from another member. A later event in the

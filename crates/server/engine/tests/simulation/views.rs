@@ -298,6 +298,103 @@ fn the_survivor_of_two_processes_has_a_full_view_without_any_point() {
 }
 
 #[test]
+fn a_member_that_gets_only_sporadic_points_resolves_their_alerts() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        for level in [CRITICAL, OK, CRITICAL] {
+            fleet.scene.write(3, &["job"], level).await;
+            fleet.run(5, TO_MAJORITY).await;
+        }
+        assert_eq!(fleet.provisional("script"), ["job CRITICAL", "job OK", "job CRITICAL"]);
+        assert!(fleet.provisional("deadman").iter().all(|alert| alert.starts_with("job")));
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
+fn sporadic_points_beside_a_share_give_no_full_view() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        for _ in 0..4 {
+            fleet.run(3, IN_TURN).await;
+            fleet.run(3, TO_MAJORITY).await;
+            fleet.scene.write(3, &["job"], OK).await;
+            assert!(fleet.has_partial_view().await);
+        }
+        fleet.scene.story.close().await;
+    });
+}
+
+/// Writes a point of a host in the data center `x`, and waits until its routed group has had time to notify.
+async fn write_in_group(scene: &Scene, member: u64, host: &str, level: &str) {
+    let line =
+        point("m", host, level, (wall() / 1_000_000_000) as u64).replace(&format!("dc={host}"), "dc=x");
+    let client = scene.client(member);
+    until_async("a write", async || write_lines(&client, line.clone(), line.clone()).await).await;
+    sleep(Duration::from_secs(1)).await;
+}
+
+/// The firing hosts of each routed notification.
+fn listings(scene: &Scene) -> Vec<String> {
+    let accepted = scene.story.receivers.accepted("routed").into_iter();
+    accepted.map(|notification| notification.hosts.into_keys().collect()).collect()
+}
+
+#[test]
+fn a_full_view_lists_only_the_alerts_whose_points_it_gets() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        write_in_group(&scene, 1, "a", CRITICAL).await;
+        write_in_group(&scene, 1, "b", CRITICAL).await;
+        scene.story.isolate(3).await;
+        write_in_group(&scene, 1, "a", OK).await;
+        assert_eq!(listings(&scene), ["a", "ab", "b"]);
+
+        write_in_group(&scene, 3, "c", CRITICAL).await;
+        write_in_group(&scene, 3, "c", OK).await;
+        assert_eq!(listings(&scene)[3..], ["c", ""]);
+
+        scene.settle().await;
+        assert_eq!(listings(&scene).last().unwrap(), "b");
+        assert_eq!(scene.story.receivers.changes("routed", &group_id("x")), [CRITICAL]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_survivor_reports_the_recovery_of_an_alert_that_it_has_left_out() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        write_in_group(&scene, 1, "a", CRITICAL).await;
+        write_in_group(&scene, 1, "b", CRITICAL).await;
+        scene.kill_majority().await;
+        write_in_group(&scene, 3, "a", OK).await;
+        write_in_group(&scene, 3, "b", OK).await;
+        assert_eq!(listings(&scene), ["a", "ab", "", ""]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_rejoin_lists_the_alerts_that_a_partial_view_has_left_out() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        for host in ["a", "b"] {
+            fleet.run(3, IN_TURN).await;
+            write_in_group(&fleet.scene, 3, host, CRITICAL).await;
+        }
+        assert_eq!(listings(&fleet.scene), ["a", "b"]);
+
+        fleet.scene.settle().await;
+        assert_eq!(listings(&fleet.scene), ["a", "b", "ab"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
 fn the_rejoin_of_a_member_with_a_partial_view_does_not_postpone_a_deadman() {
     super::scene(async || {
         let mut fleet = Fleet::open().await;

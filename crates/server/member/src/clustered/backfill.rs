@@ -4,6 +4,7 @@ use super::Member;
 use super::unsent::Sender;
 use crate::error::WriteError;
 use crate::host::Host;
+use alerting::view::Writers;
 use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
@@ -63,7 +64,7 @@ async fn send_all(
     source: Option<Source>,
 ) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
-    let is_share = from.catalog().alerting().has_had_only_a_share();
+    let is_share = from.catalog().alerting().writers_throughout() == Writers::Shared;
     let known = directory.lock().len();
     let mut decoder = Decoder::new();
     let mut sent = VecDeque::new();

@@ -32,7 +32,8 @@ fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<Census> {
     let mut baseline = Baseline::default();
     baseline.add_sample(0, &spans);
 
-    let mut coverage = Coverage { baseline, spans: BTreeMap::new(), next: Vec::new(), written_at: None };
+    let mut coverage =
+        Coverage { baseline, spans: BTreeMap::new(), next: Vec::new(), written_at: None, began: 0 };
     let mut results = Vec::new();
     for second in 0..600 {
         for (_, entry) in writes(ISOLATED_AT + second).filter(|(host, _)| arrives(*host, second)) {

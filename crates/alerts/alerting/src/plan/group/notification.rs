@@ -25,7 +25,7 @@ impl Survey<'_> {
         }
 
         let mut shown: Vec<&(u64, ListedAlert)> =
-            alerts.iter().filter(|(id, listed)| listed.is_confirmed && self.may_show(*id)).collect();
+            alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
         let history = self.history(&shown);
 
@@ -67,12 +67,6 @@ impl Survey<'_> {
         }))
     }
 
-    /// With a partial view, the alerts that the receiver already has may have recovered elsewhere, and are left out.
-    fn may_show(&self, id: u64) -> bool {
-        self.state.partial_view.is_none()
-            || self.current.get(&id).is_some_and(|current| current.hold.is_none())
-    }
-
     /// Takes the recoveries that the receiver does not get out of the log.
     pub fn skip_recoveries(&self, integration: &Integration) -> Action {
         let mut alerts = Vec::new();
@@ -100,19 +94,32 @@ impl Survey<'_> {
                 let alert = self.context.with_latest_values(current.alert);
                 alerts.push((*id, listed(current.key, &alert, current.labels.clone())));
             } else if let Some(listed) = current.listed {
-                alerts.push((*id, held(listed, current.hold.as_ref(), has_unheld)));
+                alerts.push((*id, self.held(listed, current.hold.as_ref(), has_unheld)));
             }
         }
 
         for (id, FormerAlert { listed, fate }) in &self.former {
             let listed = match fate {
-                Fate::Firing(hold) => held(listed, hold.as_ref(), has_unheld),
+                Fate::Firing(hold) => self.held(listed, hold.as_ref(), has_unheld),
                 Fate::Ended(next) => self.ended(listed, *next),
                 Fate::EndedSilently => ListedAlert { is_confirmed: false, ..self.ended(listed, None) },
             };
             alerts.push((*id, listed));
         }
         alerts
+    }
+
+    /// A listed alert that is held or rerouted. Most are left out of the notification, but never if the group would then
+    /// look resolved.
+    fn held(&self, listed: &ListedAlert, hold: Option<&Hold>, has_unheld: bool) -> ListedAlert {
+        let is_shown_anyway = match hold {
+            Some(Hold::Acknowledged) => true,
+            Some(Hold::Unconfirmed) => listed.is_confirmed,
+            _ => false,
+        };
+        let is_shown =
+            (is_shown_anyway || !has_unheld) && !self.state.may_have_recovered_elsewhere(&listed.key);
+        ListedAlert { is_confirmed: is_shown, ..listed.clone() }
     }
 
     /// A listed alert as resolved. `next` is the record that has followed it.
@@ -163,17 +170,6 @@ impl Survey<'_> {
             Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts, incident },
         )
     }
-}
-
-/// A listed alert that is held or rerouted. Most are left out of the notification, but never if the group would then
-/// look resolved.
-fn held(listed: &ListedAlert, hold: Option<&Hold>, has_unheld: bool) -> ListedAlert {
-    let is_shown_anyway = match hold {
-        Some(Hold::Acknowledged) => true,
-        Some(Hold::Unconfirmed) => listed.is_confirmed,
-        _ => false,
-    };
-    ListedAlert { is_confirmed: is_shown_anyway || !has_unheld, ..listed.clone() }
 }
 
 /// A firing alert as a notification lists it.

@@ -86,7 +86,9 @@ impl<'a> Survey<'a> {
 
     /// See [`Plan::awaited`](crate::plan::Plan::awaited).
     pub fn awaited(&self) -> Vec<EventKey> {
-        self.former_firing().map(|(listed, _)| listed.key.event_key()).collect()
+        let former = self.former_firing().map(|(listed, _)| listed.key.event_key());
+        let unconfirmed = self.current.values().filter(|current| current.hold == Some(Hold::Unconfirmed));
+        former.chain(unconfirmed.map(|current| current.alert.source_key())).collect()
     }
 
     pub fn has_unheld(&self) -> bool {
@@ -106,9 +108,10 @@ impl<'a> Survey<'a> {
         })
     }
 
-    /// Whether the receiver has a firing alert after the next notification.
+    /// Whether the next notification lists a firing alert.
     pub fn has_firing(&self) -> bool {
-        self.has_unheld() || self.still_listed().next().is_some()
+        self.has_unheld()
+            || self.still_listed().any(|(listed, _)| !self.state.may_have_recovered_elsewhere(&listed.key))
     }
 
     /// An isolated member cannot know the group's other alerts, so it reports recoveries without closing the group.
@@ -117,10 +120,7 @@ impl<'a> Survey<'a> {
     }
 
     pub fn recoveries(&self) -> GroupRecoveries {
-        let has_new_recovery = self
-            .former
-            .values()
-            .any(|former| former.listed.is_confirmed && matches!(former.fate, Fate::Ended(_)));
+        let has_new_recovery = self.former.values().any(|former| self.is_new_recovery(former));
         let has_doubtful_alert = self
             .still_listed()
             .any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed));
@@ -131,6 +131,14 @@ impl<'a> Survey<'a> {
             has_unheld_alert: self.has_unheld(),
             has_doubtful_alert,
         }
+    }
+
+    /// Whether an alert has ended that the last notification listed as firing, or left out while it was firing.
+    fn is_new_recovery(&self, former: &FormerAlert<'_>) -> bool {
+        let Fate::Ended(next) = former.fate else { return false };
+        let has_ended_since =
+            next.zip(self.entry.sent).is_some_and(|(next, sent)| next.phase.since > sent.time);
+        former.listed.is_confirmed || has_ended_since
     }
 
     /// Whether all alerts came through the Alertmanager API.
@@ -186,13 +194,11 @@ fn current_alerts<'a>(
 
         let listed = entry.listed_alert(id);
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
-            state.view_hold(
-                HoldScope::GroupPlan,
-                &key.topic,
-                alert,
-                notified_level(state, alert, listed),
-                now,
-            )
+            let has = notified_level(state, alert, entry, listed);
+            if has == alert.level() && state.may_have_recovered_elsewhere(key) {
+                return Some(Hold::Unconfirmed);
+            }
+            state.view_hold(HoldScope::GroupPlan, &key.topic, alert, has, now)
         });
         alerts.insert(id, CurrentAlert { key, alert, labels, hold, listed });
     }
@@ -200,12 +206,13 @@ fn current_alerts<'a>(
 }
 
 /// The level that a receiver has of an alert's present occurrence. Each level is listed under labels of its own.
-fn notified_level(state: &Alerting, alert: &Alert, listed: Option<&ListedAlert>) -> Level {
+fn notified_level(state: &Alerting, alert: &Alert, entry: &LogEntry, listed: Option<&ListedAlert>) -> Level {
     let Some(listed) = listed else { return Level::Ok };
 
     // A doubt about an older alert is left to the cluster. A doubt about this member's own attempt needs a retry.
     let is_inherited = state.partial_view.as_ref().is_some_and(|view| alert.phase.since < view.began);
-    let has_occurrence = listed.is_confirmed && listed.alert.starts >= alert.starts();
+    let is_in_doubt = !listed.is_confirmed && entry.doubts > 0;
+    let has_occurrence = !is_in_doubt && listed.alert.starts >= alert.starts();
     if has_occurrence || is_inherited { listed.alert.level } else { Level::Ok }
 }
 

@@ -209,7 +209,8 @@ impl Comparison<'_> {
             return later.any(|other| other.is_provisional()).then_some(Excuse::MissingBeforeProvisional);
         }
 
-        if level == OK || self.earlier.iter().any(|other| other.level() == level) {
+        let is_sum_of_share = self.evidence.has_share && id.starts_with("windows/");
+        if level == OK || is_sum_of_share || self.earlier.iter().any(|other| other.level() == level) {
             return Some(Excuse::ShiftedByLatePoints);
         }
 

@@ -225,7 +225,6 @@ impl Judge {
 
         let is_from_full_view = is_provisional && self.has_full_view;
         let excuses = [
-            (is_from_full_view && is_routed, Property::FalsePage, Excuse::StaleAlertInGroup),
             (is_from_full_view && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
             (!is_provisional && is_routed && is_split, Property::FalseRecovery, Excuse::ResolvedBeforeMerge),
             (
