@@ -1,26 +1,28 @@
 //! The wall clock of log entries, which is strictly increasing.
 
+mod wall;
+
+pub use wall::{WallClock, wall};
+
 use model::Time;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Gives each caller a distinct time.
 #[derive(Debug, Default)]
 pub struct Clock {
     last: AtomicI64,
-    /// Nanoseconds by which it is ahead of the machine's clock. Only simulations set it.
-    offset: AtomicI64,
+    pub wall: WallClock,
 }
 
 impl Clock {
     /// Sets how far the clock is ahead of the machine's, in nanoseconds. Lets tests make it jump.
     pub fn set_offset(&self, offset: i64) {
-        self.offset.store(offset, Relaxed);
+        self.wall.set_offset(offset);
     }
 
     /// The wall clock as this member sees it, which may jump.
     pub fn wall(&self) -> Time {
-        wall().saturating_add(self.offset.load(Relaxed))
+        self.wall.now()
     }
 
     /// The time now, or just after the last one given.
@@ -35,12 +37,6 @@ impl Clock {
     pub fn after(&self, time: Time) {
         self.last.fetch_max(time, Relaxed);
     }
-}
-
-/// Nanoseconds since the Unix epoch.
-pub fn wall() -> Time {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_nanos()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]
