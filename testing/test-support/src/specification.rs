@@ -9,6 +9,9 @@ pub type AlertId = (usize, usize);
 /// The time between two attempts.
 pub const RETRY: i64 = 5;
 
+/// The alerts of a stopped rule inhibit for so long.
+const STOP_GRACE: i64 = 60;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
     MissedPage,
@@ -22,11 +25,13 @@ pub enum Property {
 pub struct Alert {
     pub level: u8,
     /// When the level last changed, or something last held the alert.
-    since: i64,
+    pub since: i64,
     /// How often it has begun to fire.
     occurrence: u32,
     held_at: Option<i64>,
     pub is_acknowledged: bool,
+    /// When a rise last ended an acknowledgement.
+    reopened_at: Option<i64>,
     /// In a cluster: a member that may send notifications does not have this level yet.
     pub is_replicating: bool,
 }
@@ -86,7 +91,12 @@ pub struct Model {
     pub inhibited: BTreeSet<usize>,
     /// When alerts recovered just as their holds ended. See "Known limits" in `guarantees.md`.
     recoveries_after_holds: BTreeSet<i64>,
-    pub stopped: BTreeSet<usize>,
+    /// By rule, since when.
+    pub stopped: BTreeMap<usize, i64>,
+    /// In the routing tree, the first rule of each pair inhibits the second on the same host.
+    pub inhibit_rules: Vec<(usize, usize)>,
+    /// Each level has routed groups of its own.
+    pub groups_by_level: bool,
     pub endpoints: BTreeMap<String, Endpoint>,
     pub violations: BTreeMap<Property, String>,
 }
@@ -101,20 +111,36 @@ impl Model {
         if alert.level != level {
             let occurrence = alert.occurrence + u32::from(alert.level == 0);
             let was_held = alert.held_at.is_some_and(|at| at + RETRY >= self.now);
-            *alert = Alert { level, since: self.now, occurrence, ..Alert::default() };
+            let is_acknowledged = alert.is_acknowledged && (1..alert.level).contains(&level);
+            let is_reopened = alert.is_acknowledged && (1..level).contains(&alert.level);
+            let reopened_at = is_reopened.then_some(self.now).or(alert.reopened_at);
+            *alert = Alert {
+                level,
+                since: self.now,
+                occurrence,
+                is_acknowledged,
+                reopened_at,
+                ..Alert::default()
+            };
             if level == 0 && was_held && !self.is_held(id) {
                 self.recoveries_after_holds.insert(self.now);
             }
         }
     }
 
-    /// In the routing tree, rule 2 inhibits rule 1 on the same host.
     pub fn is_held(&self, id @ (rule, host): AlertId) -> bool {
         self.alerts[&id].is_acknowledged
             || self.silences.get(&host).is_some_and(|until| *until > self.now)
-            || self.stopped.contains(&rule)
+            || self.stopped.contains_key(&rule)
             || (rule == 0 && self.inhibited.contains(&host))
-            || (rule == 1 && self.level((2, host)) > 0)
+            || self
+                .inhibit_rules
+                .iter()
+                .any(|&(source, target)| target == rule && self.inhibits((source, host)))
+    }
+
+    fn inhibits(&self, id @ (rule, _): AlertId) -> bool {
+        self.level(id) > 0 && self.stopped.get(&rule).is_none_or(|since| self.now < since + STOP_GRACE)
     }
 
     /// The receiver discards a notification whose key it has seen.
@@ -138,7 +164,8 @@ impl Model {
         let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
         let follows_hold = !endpoint.is_routed && self.recoveries_after_holds.contains(&got.time);
         let was_in_flight = std::mem::replace(&mut incident.is_unreported, got.is_unreported);
-        let has_reason = has_news || is_reminder_due || has_gap || follows_hold;
+        let is_reopened = got.firing.iter().any(|(id, _)| alerts[id].reopened_at >= Some(incident.at));
+        let has_reason = has_news || is_reopened || is_reminder_due || has_gap || follows_hold;
         let is_justified = endpoint.is_in_doubt || was_in_flight || (is_new && has_reason);
         if !is_justified {
             violate(Property::Duplicate);
@@ -153,8 +180,9 @@ impl Model {
         {
             violate(Property::FalsePage);
         }
-        let still_fires = |(id, (_, occurrence)): (&AlertId, &(u8, u32))| {
-            alerts[id].level > 0
+        let still_fires = |(id, (level, occurrence)): (&AlertId, &(u8, u32))| {
+            let lowest = if self.groups_by_level && endpoint.is_routed { *level } else { 1 };
+            alerts[id].level >= lowest
                 && alerts[id].occurrence == *occurrence
                 && !alerts[id].is_replicating
                 && !incident.excused.contains(id)
@@ -217,7 +245,13 @@ impl Model {
                         .then_some(Property::MissedPage),
                 };
 
-                if let Some(property) = broken {
+                let reminded = endpoint.incidents.values().filter(|incident| incident.open.contains_key(id));
+                let quiet_since =
+                    reminded.map(|incident| incident.at).fold(alert.since.max(endpoint.disturbed), i64::max);
+                let lacks_reminder = alert.level > 0
+                    && endpoint.repeat.is_some_and(|repeat| now > quiet_since + repeat + deadline);
+
+                if let Some(property) = broken.or(lacks_reminder.then_some(Property::MissedPage)) {
                     self.violations.entry(property).or_insert(format!("{name} at {now}: {id:?} {alert:?}"));
                 }
             }

@@ -85,6 +85,7 @@ fn describe_hold(hold: &Hold, zone: &TimeZone) -> String {
             format!("inhibited (category {}{tags})", hold.category.as_deref().unwrap_or(""))
         }
         "stopped" => "its task is not running".to_owned(),
+        "unconfirmed" => "its source has not reported since the downtime".to_owned(),
         other => format!("{other}{by}"),
     }
 }

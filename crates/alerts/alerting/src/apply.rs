@@ -4,6 +4,7 @@
 mod admission;
 mod aggregates;
 mod endings;
+mod escalations;
 mod events;
 mod handlers;
 mod history;

@@ -117,8 +117,10 @@ impl Alerting {
 
                 let mut receiver = self.explain_group(name, handler, group, alert, now);
                 let is_waiting = receiver.reason == Reason::Held && has != Some(alert.level());
-                let unconfirmed =
-                    receiver.hold.take().filter(|hold| is_waiting && *hold == Hold::Unconfirmed);
+                let unconfirmed = receiver
+                    .hold
+                    .take()
+                    .filter(|hold| *hold == Hold::Unreported || (is_waiting && *hold == Hold::Unconfirmed));
                 receiver.hold =
                     hold.clone().or_else(|| self.route_hold(&definition.timing, now)).or(unconfirmed);
                 if receiver.hold.is_some() {

@@ -130,31 +130,42 @@ impl Groups {
         for scope in tree.scopes_of_source(alert) {
             if self.sources.get_mut(&scope).is_some_and(empties) {
                 self.sources.remove(&scope);
+            }
+
+            // The sources that remain may belong to stopped tasks.
+            let mut remaining = self.sources.get(&scope).into_iter().flatten();
+            if !remaining.any(|source| source.task == key.task) {
                 self.changed_holds.insert(scope.hold());
             }
         }
     }
 
     /// The first rule that inhibits an alert, with one of its sources. Alerts that match both sides of a rule do not inhibit
-    /// each other.
-    pub fn inhibiting(&self, tree: &Tree, alert: &Alert) -> Option<(Hold, &AlertKey)> {
+    /// each other. `inhibits` selects the sources that count.
+    pub fn inhibiting(
+        &self,
+        tree: &Tree,
+        alert: &Alert,
+        inhibits: impl Fn(&AlertKey) -> bool,
+    ) -> Option<(Hold, &AlertKey)> {
         if self.sources.is_empty() {
             return None;
         }
 
         let labels = tree.matched_labels(alert);
+        let first_source = |scope: &Scope| self.sources.get(scope)?.iter().find(|source| inhibits(source));
         for (index, rule) in tree.routes.inhibit_rules.iter().enumerate() {
             if !rule.target.matches(&labels) {
                 continue;
             }
 
             let mut scope = Scope { rule: index, equal: labels.project(&rule.equal), are_targets: false };
-            if let Some(source) = self.first_source(&scope) {
+            if let Some(source) = first_source(&scope) {
                 return Some((scope.hold(), source));
             }
 
             scope.are_targets = true;
-            if let Some(source) = self.first_source(&scope)
+            if let Some(source) = first_source(&scope)
                 && !rule.source.matches(&labels)
             {
                 return Some((scope.hold(), source));
@@ -163,7 +174,12 @@ impl Groups {
         None
     }
 
-    fn first_source(&self, scope: &Scope) -> Option<&AlertKey> {
-        self.sources.get(scope)?.first()
+    /// Notes that the inhibitions by a task's alerts may have begun or ended.
+    pub(crate) fn touch_sources(&mut self, task: &Name) {
+        for (scope, sources) in &self.sources {
+            if sources.iter().any(|source| source.task == *task) {
+                self.changed_holds.insert(scope.hold());
+            }
+        }
     }
 }

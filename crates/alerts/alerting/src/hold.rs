@@ -8,7 +8,7 @@ pub use checks::HoldScope;
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover with it are never sent.
 pub const INHIBITOR_GRACE: Time = 2_000_000_000;
@@ -35,6 +35,8 @@ pub enum Hold {
     /// A rejoining member has reported the alert, and its points are not all processed. Or this member is isolated, and
     /// cannot confirm the state.
     Unconfirmed,
+    /// Its source has not reported since long downtime or a restore.
+    Unreported,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -43,6 +45,9 @@ pub struct Holds {
     pub inhibitors: Inhibitors,
     /// The inhibitors that have just ended, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
+    /// Until when the alerts of tasks that have just stopped still inhibit in the routing tree. It is not stored, so a restart
+    /// can only shorten that time.
+    pub(crate) stopping: BTreeMap<Name, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,
 }
@@ -80,6 +85,9 @@ impl Holds {
         match hold {
             Hold::Silenced(id) => self.silences.get(id)?.spec.active_until(now),
             Hold::Inhibited(inhibitor) => self.fading.get(inhibitor).copied().filter(|until| *until > now),
+            Hold::InhibitedByRule { .. } => {
+                self.stopping.values().copied().filter(|until| *until > now).min()
+            }
             // Time intervals consist of whole minutes.
             Hold::Muted(_) => Some(now - now.rem_euclid(MINUTE) + MINUTE),
             _ => None,

@@ -5,6 +5,7 @@
 
 mod apply;
 mod displaced;
+mod downtime;
 mod error;
 pub mod explain;
 pub mod groups;

@@ -226,14 +226,9 @@ impl LogEntry {
         digest(self.history().wrapping_add(level as u64), time as u64)
     }
 
-    /// When the interval between reminders began.
-    pub(crate) fn notified_at(&self) -> Option<Time> {
-        self.sent.map(|sent| sent.at).max(self.since)
-    }
-
     /// When the open incident of a routed group had its last notification.
     pub(crate) fn incident_notified_at(&self) -> Option<Time> {
-        if self.listed().is_empty() { None } else { self.notified_at() }
+        if self.listed().is_empty() { None } else { self.sent.map(|sent| sent.at).max(self.since) }
     }
 
     /// A group without alerts has no incident, and its next one starts from scratch.

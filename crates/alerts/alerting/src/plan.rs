@@ -6,7 +6,9 @@ pub(crate) mod group;
 mod handler;
 mod summary;
 
-use crate::log::GroupKey;
+pub(crate) use freshness::underlying_alerts;
+
+use crate::log::{GroupKey, LogEntry};
 use crate::results::{Content, Outcome};
 use crate::subscription::DeliveryMode;
 use crate::{Alert, Alerting, Hold};
@@ -39,6 +41,8 @@ pub struct Plan {
     pub holds: Vec<Hold>,
     /// Alerts outside of the group whose recoveries or confirmations the receiver needs.
     pub awaited: Vec<EventKey>,
+    /// Since when its notification is due, if that is known.
+    due_since: Option<Time>,
 }
 
 #[derive(Clone, Debug)]
@@ -103,7 +107,9 @@ pub fn firing_alerts<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> 
     let Some(receiver) = state.log.receivers().get(&key.receiver) else { return Vec::new() };
     let routed = state.routed_group(key).into_iter().flat_map(|group| &group.alerts);
     let routed = routed.filter_map(|key| state.topics.by_key(key));
-    routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
+    routed
+        .chain(state.topics.with_id(&receiver.topic, &key.group).iter().filter(|alert| alert.is_firing()))
+        .collect()
 }
 
 impl Action {
@@ -145,7 +151,7 @@ impl Reason {
 
 impl Plan {
     fn new(action: Action, reason: Reason) -> Plan {
-        Plan { action, reason, holds: Vec::new(), awaited: Vec::new() }
+        Plan { action, reason, holds: Vec::new(), awaited: Vec::new(), due_since: None }
     }
 
     fn nothing(reason: Reason) -> Plan {
@@ -160,7 +166,10 @@ impl Plan {
 impl Context<'_> {
     /// Acts if `due` has been reached, and otherwise waits for it.
     fn at(&self, due: Time, reason: Reason, act: impl FnOnce() -> Action) -> Plan {
-        Plan::new(if due <= self.now { act() } else { Action::WaitUntil(due) }, reason)
+        if due > self.now {
+            return Plan::new(Action::WaitUntil(due), reason);
+        }
+        Plan { due_since: Some(due), ..Plan::new(act(), reason) }
     }
 
     /// Takes a time from another member's clock. One that is too far ahead counts as long past.
@@ -168,10 +177,18 @@ impl Context<'_> {
         if time > self.now.saturating_add(SKEW_MAX) { Time::MIN } else { time }
     }
 
-    fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
+    /// When the interval between reminders began.
+    fn notified_at(&self, entry: &LogEntry) -> Option<Time> {
+        let times = entry.sent.map(|sent| sent.at).into_iter().chain(entry.since);
+        times.map(|time| self.plausible(time)).max()
+    }
+
+    fn latest_report(&self, alert: &Alert) -> Option<&Event> {
         let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
-        let report = report
-            .filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time);
-        report.map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
+        report.filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time)
+    }
+
+    fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
+        self.latest_report(alert).map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
     }
 }

@@ -6,7 +6,9 @@ mod late;
 mod takeover;
 
 use crate::log::{Failure, GroupKey, ReceiverId};
-use crate::plan::{Action, Context, LatestValues, Plan, PlannedNotification, Reason, firing_alerts, plan};
+use crate::plan::{
+    Action, Context, LatestValues, Plan, PlannedNotification, Reason, firing_alerts, plan, underlying_alerts,
+};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::{Alert, Alerting, Changes, Hold};
 use agenda::{Agenda, Trigger, Watch};
@@ -156,11 +158,21 @@ impl Planner {
         if self.gained.is_empty() { self.agenda.next() } else { Some(IMMEDIATELY) }
     }
 
-    /// The alerts of tasks whose latest values the next run should get: those of reminders, and old ones of routed groups.
+    /// The alerts of tasks whose latest values the next run should get: those of reminders, old ones of routed groups, and
+    /// those that need a confirmation.
     pub fn reminded<'a>(&self, state: &'a Alerting, now: Time) -> Vec<&'a Alert> {
         let context = Context { now, released: None, latest: &LatestValues::new() };
         let mut found = Vec::new();
         for key in self.agenda.due(now).take(PLANNED_MAX).filter(|key| !self.pending.contains_key(key)) {
+            if self
+                .agenda
+                .get(key)
+                .is_some_and(|watch| watch.triggers.contains(&Trigger::Hold(Hold::Unreported)))
+            {
+                found.extend(underlying_alerts(state, key, context));
+                continue;
+            }
+
             let is_reminder = self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
             let is_old = |alert: &Alert| {
                 alert.phase.routed.is_some() && now.saturating_sub(alert.phase.since) > VALUES_AGE_MAX
@@ -396,7 +408,7 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
 
 /// Nobody attends to an alert just because it is unconfirmed, so that hold restarts no delay and is not counted.
 fn held_count(plan: &Plan) -> usize {
-    plan.holds.iter().filter(|hold| **hold != Hold::Unconfirmed).count()
+    plan.holds.iter().filter(|hold| !matches!(hold, Hold::Unconfirmed | Hold::Unreported)).count()
 }
 
 fn watch_of(state: &Alerting, plan: &Plan, context: Context<'_>) -> Watch {

@@ -2,7 +2,7 @@
 
 use crate::log::{Failure, GroupKey, ListedAlert, Listing};
 use alert_types::{DeliveryId, DropReason};
-use model::{Level, TagSet, Time};
+use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
 /// A listing above this size is recorded without annotations, so that it fits into a command.
@@ -37,6 +37,11 @@ pub enum Outcome {
     Failing(Option<Failure>),
     /// The window of an `aggregate` that begins with this event is due.
     Summarize(DeliveryId),
+    /// Like `Forward`, for one task's alert with a shared ID. Needs cluster version 5.
+    Escalate {
+        task: Name,
+        level: Level,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +59,7 @@ impl PlanResult {
             Delivered(content) | Uncertain(content) | Dropped(content, ..) | Skipped(content) => {
                 &content.listing
             }
-            Forward(_) | Failing(_) | Summarize(_) => &None,
+            Forward(_) | Failing(_) | Summarize(_) | Escalate { .. } => &None,
         };
         self.key.group.len() as u64 + listing.as_ref().map_or(0, |listing| listed_bytes(&listing.alerts))
     }

@@ -1,6 +1,7 @@
 //! The replicated facts, and the operations that keep their parts consistent with each other.
 
 use crate::displaced::DisplacedRecords;
+use crate::downtime::Downtime;
 use crate::groups::{Group, Groups};
 use crate::hold::Holds;
 use crate::indexed::ChangedKeys;
@@ -28,6 +29,8 @@ pub struct Alerting {
     pub revision: u64,
     /// The time of the last command that had one.
     pub clock: Time,
+    /// Follows the catalog's version. Where `apply` differs from version 4, it asks this.
+    pub has_version_5: bool,
     pub topics: Topics,
     pub holds: Holds,
     pub log: Log,
@@ -41,6 +44,7 @@ pub struct Alerting {
     /// Set while this isolated member is not known to get all points of its series.
     pub partial_view: Option<PartialView>,
     pub(crate) observations: Observations,
+    pub(crate) downtime: Option<Downtime>,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,
@@ -153,6 +157,16 @@ impl Alerting {
         self.key_of(&self.outbox.window_head(lane)?)
     }
 
+    /// Whether several tasks have records with an ID, so that each has timers of its own.
+    pub(crate) fn is_shared(&self, topic: &str, id: &str) -> bool {
+        self.has_version_5 && self.topics.with_id(topic, id).len() > 1
+    }
+
+    /// The level of an alert's copy in a topic that it escalates to.
+    pub(crate) fn escalated_level(&self, target: &str, alert: &Alert) -> Level {
+        self.topics.alert(target, &alert.state.id, &alert.source.task).map_or(Level::Ok, Alert::level)
+    }
+
     /// The alert that stands for an ID in a handler's notifications. The hold of one task's alert does not apply to another.
     pub(crate) fn handler_alert(&self, topic: &str, key: &GroupKey, now: Time) -> Option<&Alert> {
         let latest = self.topics.latest(topic, &key.group).or(self.log.get(key).ended.as_deref())?;
@@ -221,9 +235,10 @@ impl Alerting {
         let before = self.topics.replace(topic, id, alerts);
 
         // Other handlers get the change through their queues, and need no plan.
+        let is_shared = self.is_shared(topic, id);
         for handler in self.topics.handlers(topic) {
             let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
-            if handler.repeat.is_some() || self.log.get(&key).is_behind() {
+            if is_shared || handler.repeat.is_some() || self.log.get(&key).is_behind() {
                 self.log.touched.insert(key);
             }
         }
@@ -232,6 +247,9 @@ impl Alerting {
             self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
 
+        if self.has_version_5 && before.len() > 1 {
+            self.continue_escalations(topic, id);
+        }
         self.update_groups(topic, id, &before);
     }
 
@@ -247,6 +265,11 @@ impl Alerting {
         }
 
         if self.is_routed(topic) {
+            // A group can await an alert that has risen to a level which is not routed.
+            if before.iter().any(|alert| alert.previous.is_some() && alert.phase.routed.is_none()) {
+                self.changes.alerts.insert((topic.clone(), id.clone()));
+            }
+
             for alert in routed_changes(after, before) {
                 self.groups.add(tree, &AlertKey::new(topic, id, alert), alert);
             }

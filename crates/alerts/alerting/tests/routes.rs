@@ -1,6 +1,8 @@
 //! When routed receivers are notified, and reminders. The clock counts seconds, and the catalog is reloaded at every step.
 
+mod downtime;
 mod edits;
+mod levels;
 mod pagers;
 mod rejoin;
 mod summaries;

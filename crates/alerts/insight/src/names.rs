@@ -48,6 +48,7 @@ pub fn hold(hold: &Hold) -> String {
         Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
         Hold::Stopped(_) => "its task is stopped".to_owned(),
         Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
+        Hold::Unreported => "its source has not reported since the downtime".to_owned(),
     }
 }
 

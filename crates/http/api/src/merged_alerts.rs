@@ -99,14 +99,16 @@ impl<'c> MergedAlert<'c> {
         silences
     }
 
-    pub fn is_inhibited(&self) -> bool {
-        self.records.iter().any(|(topic, alert)| self.alerting.is_inhibited(topic, alert))
+    pub fn is_inhibited(&self, now: Time) -> bool {
+        self.records.iter().any(|(topic, alert)| self.alerting.is_inhibited(topic, alert, now))
     }
 
     /// An alert that inhibits it by a rule of the routing tree.
-    pub fn inhibited_by(&self) -> Option<&'c Alert> {
-        let (_, source) =
-            self.records.iter().find_map(|(topic, alert)| self.alerting.inhibiting_rule(topic, alert))?;
+    pub fn inhibited_by(&self, now: Time) -> Option<&'c Alert> {
+        let (_, source) = self
+            .records
+            .iter()
+            .find_map(|(topic, alert)| self.alerting.inhibiting_rule(topic, alert, now))?;
         self.alerting.topics.by_key(source)
     }
 

@@ -116,7 +116,7 @@ impl<'c> FiringAlerts<'c> {
     pub fn is_handled(&self, found: &TopicAlert<'_>) -> bool {
         found.alert.ack.is_some()
             || self.catalog.silences().covering(&found.labels(), self.now).is_some()
-            || found.alerting.is_inhibited(found.topic, found.alert)
+            || found.alerting.is_inhibited(found.topic, found.alert, self.now)
     }
 
     /// The alerts that are handled in one topic, but still notify in another.
@@ -171,7 +171,7 @@ impl<'c> FiringAlerts<'c> {
         let states = [
             ("Acknowledged", alert.ack().is_some()),
             ("Silenced", !alert.silences(self.now).is_empty()),
-            ("Inhibited", alert.is_inhibited()),
+            ("Inhibited", alert.is_inhibited(self.now)),
         ];
 
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };

@@ -117,6 +117,7 @@ impl Catalog {
                 state.acknowledge(alerts, author, comment, *now)?
             }
             Command::Unacknowledge { alerts } => state.unacknowledge(alerts),
+            Command::UnacknowledgeSelected { alerts } => state.unacknowledge_selected(alerts),
 
             // These were proposed just before the version rose. A rejoin starts again.
             Command::FlushGroups { .. } | Command::CloseWindow { .. } => {}

@@ -76,6 +76,7 @@ impl Catalog {
 
         self.applied = index;
         self.alerting.revision = index;
+        self.alerting.has_version_5 = self.has_version_5();
         self.dirty.insert(Key::Meta);
         true
     }
@@ -115,6 +116,14 @@ impl Catalog {
             if self.is_rejoining(id) {
                 self.alerting.rejoins.set_deadline(id, Some(Time::MIN));
             }
+        }
+
+        // The stop that may follow has no time of its own, but begins a grace period.
+        if let Command::UpdateTask { now, .. } = command
+            && outcome.is_ok()
+            && self.has_version_5()
+        {
+            self.alerting.clock = *now;
         }
 
         if self.alerting.clock != clock {

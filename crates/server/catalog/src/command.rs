@@ -535,6 +535,10 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
+    /// Like [`Command::Unacknowledge`], but leaves the alerts of other tasks with these IDs. Needs cluster version 5.
+    UnacknowledgeSelected {
+        alerts: Vec<SelectedAlert>,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.

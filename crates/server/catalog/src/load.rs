@@ -197,6 +197,7 @@ impl Catalog {
             catalog.load_one(key, value.as_ref())?;
         }
 
+        catalog.alerting.has_version_5 = catalog.has_version_5();
         catalog.alerting.index_groups();
         catalog.forget_changes();
         catalog.take_plan_inputs();

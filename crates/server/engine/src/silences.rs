@@ -92,12 +92,19 @@ impl Engine {
         Some(if deadline > now { deadline } else { now + member::leases::TERM_MAX })
     }
 
-    /// Withdraws acknowledgements: topic and event id.
+    /// Withdraws acknowledgements. Cluster version 4 withdraws those of all tasks that share an ID.
     pub async fn unacknowledge(
         &self,
-        alerts: Vec<(Name, Name)>,
+        alerts: &[SelectedAlert],
         user: Option<&User>,
     ) -> Result<(), TaskError> {
-        self.propose_on_call(Command::Unacknowledge { alerts }, user).await
+        let command = if self.catalog().has_version_5() {
+            Command::UnacknowledgeSelected { alerts: alerts.to_vec() }
+        } else {
+            Command::Unacknowledge {
+                alerts: alerts.iter().map(|alert| (alert.topic.clone(), alert.id.clone())).collect(),
+            }
+        };
+        self.propose_on_call(command, user).await
     }
 }

@@ -77,6 +77,7 @@ fn describe_hold(hold: &Hold) -> String {
         Hold::Muted(intervals) => format!("muted by {}", intervals.join(", ")),
         Hold::Stopped(task) => format!("task {task} is stopped"),
         Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
+        Hold::Unreported => "its source has not reported since the downtime".to_owned(),
     }
 }
 

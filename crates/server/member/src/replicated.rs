@@ -46,6 +46,8 @@ pub struct ReplicatedState {
     pub changed_runs: Mutex<BTreeSet<Name>>,
     /// Set while deliveries are allowed, which requires an up-to-date catalog.
     delivering: AtomicBool,
+    /// When deliveries were last paused. After a start, it is the time of the last stored command.
+    paused_at: Mutex<Time>,
     /// Serializes submitting and cancelling deliveries, so that a stale view cannot undo a later change.
     owning: Mutex<()>,
     /// Number of failed writes.
@@ -96,6 +98,7 @@ impl ReplicatedState {
             defined: watch::Sender::new(catalog.applied()),
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
+            paused_at: Mutex::new(catalog.alerting().clock),
             catalog: RwLock::new(catalog),
             store,
             leases: Leases::default(),
@@ -225,6 +228,14 @@ impl ReplicatedState {
 
     /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
+        let now = self.notifier.clock.wall();
+        if self.is_delivering() {
+            *self.paused_at.lock() = now;
+        } else if delivering {
+            let paused_at = *self.paused_at.lock();
+            self.catalog.write().alerting_mut().resume(paused_at, now);
+        }
+
         if self.delivering.swap(delivering, Relaxed) != delivering {
             self.sync_ownership();
         }

@@ -8,7 +8,7 @@ use crate::log::{GroupKey, KnownLevel};
 use crate::record::Origin;
 use crate::{Alert, Alerting, Hold};
 use alert_types::aggregate::via;
-use alert_types::{Escalate, Handler, NO_SHARD};
+use alert_types::{Handler, NO_SHARD};
 use model::{Event, Level, Name, Time};
 
 /// An event in one topic, which does not have its state yet.
@@ -176,63 +176,13 @@ impl Alerting {
             .unwrap_or_else(|| self.count_held(key, step, hold))
     }
 
-    fn count_held(&mut self, key: &GroupKey, step: &Step<'_>, hold: &Hold) -> Verdict {
+    pub(super) fn count_held(&mut self, key: &GroupKey, step: &Step<'_>, hold: &Hold) -> Verdict {
         if matches!(hold, Hold::Silenced(_)) {
             self.log.edit(key, |entry| {
                 entry.silenced = if step.was_held { entry.silenced.saturating_add(1) } else { 1 }
             });
         }
         if *hold == Hold::Acknowledged { Verdict::Acknowledged } else { Verdict::Suppressed }
-    }
-
-    /// Records since when an alert matches an `escalate` handler without being in its topic at that level.
-    pub(super) fn time_escalation(
-        &mut self,
-        handler: &Handler,
-        escalate: &Escalate,
-        step: &Step<'_>,
-    ) -> Verdict {
-        let Some(key) = self.log.key(step.topic, &handler.spec.id, step.id) else { return Verdict::NoMatch };
-        let level = step.event.state.level;
-        let now = self.clock;
-        let refusal = if level == Level::Ok {
-            Some(Verdict::NoMatch)
-        } else {
-            refusal(handler, step.event, step.before, now)
-        };
-
-        if let Some(verdict) = refusal {
-            if level != step.before {
-                self.settle(&key);
-            }
-            return verdict;
-        }
-
-        let escalated = self.topics.level(&escalate.topic, step.id);
-        if escalated == level && step.before != level {
-            // An acknowledgement ends with its level, and the copy has not seen that end.
-            let topics = self.downstream(&escalate.topic).into_iter().chain([escalate.topic.clone()]);
-            self.unacknowledge(&Vec::from_iter(topics.map(|topic| (topic, step.id.clone()))));
-        }
-
-        if escalated != level {
-            self.start_escalation_timer(&key, escalated);
-        }
-
-        match &step.hold {
-            Some(hold) => self.count_held(&key, step, hold),
-            None => Verdict::Notify,
-        }
-    }
-
-    /// `escalated` is the alert's level in the topic that it escalates to. A timer that is running continues.
-    pub(super) fn start_escalation_timer(&mut self, key: &GroupKey, escalated: Level) {
-        if !self.log.get(key).is_behind() {
-            self.log.edit(key, |entry| {
-                entry.has = KnownLevel::Level(escalated);
-                entry.since = Some(self.clock);
-            });
-        }
     }
 }
 

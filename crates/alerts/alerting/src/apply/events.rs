@@ -232,6 +232,11 @@ impl Alerting {
         }
         alert.withheld = step.hold.clone().map(Box::new);
 
+        // Only now, so that handlers get each change of level.
+        if self.has_version_5 {
+            self.follow_acknowledgement(&topic, &mut alert);
+        }
+
         self.topics.bound(&topic, &mut alert);
         alerts.push(alert);
         self.set_alerts(&topic, id, alerts);
@@ -306,13 +311,8 @@ impl Alerting {
     /// Carries the past of the replaced record over to a new one. Also returns the firing alerts of other sources with its ID.
     fn succeeding(&self, topic: &str, event: &Event, mut alert: Alert) -> (Alert, Vec<Alert>) {
         let known = self.topics.with_id(topic, &event.state.id);
-        // A task that starts continues from the level in its topic, whoever left it there.
-        let is_adopted = |old: &Alert| {
-            old.source.task.is_empty()
-                || (event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task))
-        };
         let own = known.iter().position(|old| old.source.task == event.task);
-        let replaced = own.or_else(|| known.iter().rposition(is_adopted));
+        let replaced = own.or_else(|| known.iter().rposition(|old| self.may_adopt(event, &old.source.task)));
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
@@ -334,6 +334,12 @@ impl Alerting {
         (alert, others.map(|(_, old)| old.clone()).collect())
     }
 
+    /// Whether an event can replace the record of another task. A task that starts continues from the level in its topic,
+    /// whoever left it there.
+    pub(super) fn may_adopt(&self, event: &Event, task: &str) -> bool {
+        task.is_empty() || (event.previous_level != Level::Ok && self.scripts.is_stopped(task))
+    }
+
     fn offer(
         &mut self,
         publication: &mut Publication<'_>,
@@ -350,8 +356,7 @@ impl Alerting {
             Role::Escalate(escalate) => {
                 let verdict = self.time_escalation(handler, escalate, step);
                 // An escalation ends with its alert, whatever the match expression says.
-                let is_escalated = self.topics.with_id(&escalate.topic, step.id).iter().any(Alert::is_firing);
-                if is_escalated && !alert.is_firing() {
+                if !alert.is_firing() && self.is_escalated(escalate, step) {
                     publication.forward(handler.role.topics())
                 } else {
                     verdict

@@ -1,7 +1,8 @@
 //! Silences and acknowledgements.
 
+use crate::log::fingerprint;
 use crate::record::SelectedAlert;
-use crate::{Alerting, Error, Hold};
+use crate::{Alert, Alerting, Error, Hold};
 use alert_types::{Ack, EventKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
@@ -81,6 +82,53 @@ impl Alerting {
         Ok(())
     }
 
+    /// Passes an acknowledgement on to the new record of an alert whose level has fallen. If it has risen, it pages again.
+    pub(super) fn follow_acknowledgement(&mut self, topic: &Name, alert: &mut Alert) {
+        let Some(before) = self.topics.alert(topic, &alert.state.id, &alert.source.task) else { return };
+        let Some(ack) = before.ack.as_deref() else { return };
+
+        if alert.level() > before.level() {
+            self.route_again(topic, alert);
+        } else if alert.is_firing() && alert.level() < before.level() {
+            alert.ack = Some(Box::new(Ack { level: alert.level(), ..ack.clone() }));
+        }
+    }
+
+    /// Routed receivers may still have the alert's level, because the acknowledgement has withheld the lower one.
+    fn route_again(&mut self, topic: &Name, alert: &Alert) {
+        let Some(tree) = self.tree_of(topic, alert) else { return };
+        let id = fingerprint(&alert.state.id, &alert.routed_labels(self.severities()));
+
+        let groups = tree.groups_of(alert).into_iter();
+        let mut keys: Vec<_> =
+            groups.flat_map(|((receiver, name), _)| self.log.keys(&receiver, &name)).collect();
+        keys.retain(|key| self.log.get(key).listed_alert(id).is_some());
+
+        for key in keys {
+            self.log.edit(&key, |entry| {
+                let alerts = entry.listing.iter_mut().flat_map(|listing| &mut listing.alerts);
+                for (_, listed) in alerts.filter(|(other, _)| *other == id) {
+                    listed.is_confirmed = false;
+                }
+            });
+        }
+    }
+
+    /// Ignores the selected levels, because an acknowledgement follows its alert down.
+    pub fn unacknowledge_selected(&mut self, selected: &[SelectedAlert]) {
+        for SelectedAlert { topic, id, task, .. } in selected {
+            self.edit_alerts(topic, id, |alerts| {
+                for alert in alerts
+                    .iter_mut()
+                    .filter(|alert| task.as_ref().is_none_or(|task| *task == alert.source.task))
+                {
+                    alert.ack = None;
+                }
+            });
+        }
+    }
+
+    /// Removes the acknowledgements of all tasks' alerts with these IDs.
     pub fn unacknowledge(&mut self, alerts: &[EventKey]) {
         for (topic, id) in alerts {
             self.edit_alerts(topic, id, |alerts| {

@@ -3,7 +3,6 @@
 use super::{ApplyContext, QueueChanges};
 use crate::log::{GroupKey, KnownLevel, LastDelivery, Listing, digest};
 use crate::outbox::NewDelivery;
-use crate::record::Origin;
 use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
 use crate::subscription::DeliveryMode;
@@ -129,6 +128,9 @@ impl Alerting {
                     self.note_lost_plan(key, content, *reason, error);
                 }
                 Outcome::Forward(level) => published.append(self.forward(key, *level, context)),
+                Outcome::Escalate { task, level } => {
+                    published.append(self.escalate_shared(key, task, *level, context))
+                }
                 Outcome::Summarize(first) => published.append(self.summarize_from(*first, context)),
                 Outcome::Failing(failure) => {
                     self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
@@ -245,40 +247,6 @@ impl Alerting {
         self.settle(key);
         self.note_caught_up(key, level);
         QueueChanges::default()
-    }
-
-    /// Publishes the copy of an alert in the topic that it escalates to.
-    fn escalate(
-        &mut self,
-        key: &GroupKey,
-        alert: Alert,
-        target: &Name,
-        context: ApplyContext,
-    ) -> QueueChanges {
-        // The acknowledgement may have been committed after the plan was made.
-        if alert.ack.is_some() {
-            return QueueChanges::default();
-        }
-
-        let sent = LastDelivery {
-            level: alert.level(),
-            time: alert.state.time,
-            at: context.now,
-            index: self.revision,
-            member: 0,
-            isolated: false,
-            history: 0,
-        };
-        self.settle(key);
-        self.log.edit(key, |entry| entry.sent = Some(sent));
-
-        self.publish_own(alert.event(target), context, |copy| {
-            copy.source = alert.source;
-            copy.annotations = alert.annotations;
-            if copy.origin == Origin::Reported {
-                copy.origin = Origin::Escalated;
-            }
-        })
     }
 
     /// The level of a handler's alert.

@@ -1,6 +1,6 @@
 //! Decides what holds an alert. The queue, `plan`, the API and the console all ask this module.
 
-use super::Hold;
+use super::{Hold, RELOAD_GRACE};
 use crate::rejoin::MemberMode;
 use crate::{Alert, AlertKey, Alerting};
 use model::{Name, Time};
@@ -46,7 +46,7 @@ impl Alerting {
     /// The first hold that applies to an alert in a scope. Receivers get the recovery of a held alert, so most callers
     /// ask only about firing ones.
     ///
-    /// `apply` uses the scopes `Queue` and `Topic`, and the crate `frozen` uses `Topic` and [`Self::inhibiting_rule`].
+    /// `apply` uses the scopes `Queue` and `Topic`, and the crate `frozen` uses `Topic`.
     /// Their results must not change for released cluster versions.
     pub fn hold(&self, scope: HoldScope, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
         let check = HoldCheck { state: self, topic, alert, now };
@@ -110,6 +110,13 @@ impl Alerting {
             .is_some()
     }
 
+    /// Whether an alert's source has reported it after the command at an index.
+    pub(crate) fn is_reported_after(&self, index: u64, alert: &Alert) -> bool {
+        // Copies in other topics do not get every report, so the record in the source's own topic counts too.
+        let original = self.topics.alert(&alert.source.topic, &alert.state.id, &alert.source.task);
+        alert.revision > index || original.is_some_and(|original| original.revision > index)
+    }
+
     /// The hold on the correction of what an isolated member has sent. It waits for all backfills, so that one is enough.
     pub(crate) fn correction_hold(&self, topic: &str, alert: &Alert) -> Option<Hold> {
         HoldCheck { state: self, topic, alert, now: self.clock }.unfinished_rejoin()
@@ -122,15 +129,24 @@ impl Alerting {
     }
 
     /// Whether an alert node or a rule of the routing tree inhibits a firing alert, even if another hold comes first.
-    pub fn is_inhibited(&self, topic: &str, alert: &Alert) -> bool {
-        let check = HoldCheck { state: self, topic, alert, now: self.clock };
+    pub fn is_inhibited(&self, topic: &str, alert: &Alert, now: Time) -> bool {
+        let check = HoldCheck { state: self, topic, alert, now };
         alert.is_firing() && (check.inhibitor().is_some() || check.inhibition_rule().is_some())
     }
 
-    /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
-    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &AlertKey)> {
-        self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
+    /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it. The alert of a stopped
+    /// task cannot end, so it inhibits only for as long as a reload may take.
+    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert, now: Time) -> Option<(Hold, &AlertKey)> {
+        self.groups.inhibiting(self.tree_of(topic, alert)?, alert, |source| {
+            !self.scripts.is_stopped(&source.task)
+                || self.holds.stopping.get(&source.task).is_some_and(|until| is_in_grace(*until, now))
+        })
     }
+}
+
+/// An end that is much further away than any grace period comes from a clock that was ahead.
+fn is_in_grace(until: Time, now: Time) -> bool {
+    now < until && until.saturating_sub(now) <= 2 * RELOAD_GRACE
 }
 
 impl GroupRecoveries {
@@ -165,8 +181,9 @@ impl HoldCheck<'_> {
     /// An inhibitor that has just ended still holds the alerts that it has withheld, so that they can recover with it.
     fn fading_inhibitor(&self) -> Option<Hold> {
         let hold = self.alert.withheld.as_deref()?;
-        let is_fading =
-            matches!(hold, Hold::Inhibited(_)) && self.state.holds.end_of(hold, self.now).is_some();
+        let Hold::Inhibited(_) = hold else { return None };
+        let until = self.state.holds.end_of(hold, self.now)?;
+        let is_fading = !self.state.has_version_5 || is_in_grace(until, self.now);
         is_fading.then(|| hold.clone())
     }
 
@@ -183,7 +200,7 @@ impl HoldCheck<'_> {
 
     /// One of the routing tree's `inhibit_rules`.
     fn inhibition_rule(&self) -> Option<Hold> {
-        let (hold, _source) = self.state.inhibiting_rule(self.topic, self.alert)?;
+        let (hold, _source) = self.state.inhibiting_rule(self.topic, self.alert, self.now)?;
         Some(hold)
     }
 
@@ -207,12 +224,7 @@ impl HoldCheck<'_> {
     /// The alert's source does not send all its reports to this isolated member, which could therefore miss its recovery.
     fn unreported_in_isolation(&self) -> Option<Hold> {
         let MemberMode::Isolated { fork } = self.state.mode() else { return None };
-
-        // Copies in other topics do not get every report, so the record in the source's own topic counts too.
-        let source = &self.alert.source;
-        let original = self.state.topics.alert(&source.topic, &self.alert.state.id, &source.task);
-        let is_reported =
-            self.alert.revision > fork || original.is_some_and(|original| original.revision > fork);
+        let is_reported = self.state.is_reported_after(fork, self.alert);
         (!is_reported || self.state.partial_view.is_some()).then_some(Hold::Unconfirmed)
     }
 

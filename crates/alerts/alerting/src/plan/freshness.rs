@@ -2,10 +2,37 @@
 
 use super::{Action, Context, Plan, Reason, firing_alerts};
 use crate::log::GroupKey;
-use crate::{Alert, Alerting, HoldScope};
+use crate::{Alert, Alerting, Hold, HoldScope};
+use model::Time;
 
-/// Holds a plan if all of its alerts are stale.
-pub(super) fn check(state: &Alerting, key: &GroupKey, mut plan: Plan, context: Context<'_>) -> Plan {
+/// How often the shards are asked whether an alert's points arrive again.
+const CONFIRMATION_POLL_INTERVAL: Time = 5_000_000_000;
+
+/// Holds a plan if all of its alerts are unconfirmed.
+pub(super) fn check(state: &Alerting, key: &GroupKey, plan: Plan, context: Context<'_>) -> Plan {
+    let mut plan = check_timer(state, key, plan, context);
+    if is_left_from_downtime(state, key, &plan, context) {
+        plan.action = Action::WaitUntil(context.now.saturating_add(CONFIRMATION_POLL_INTERVAL));
+        plan.holds.push(Hold::Unreported);
+    }
+    plan
+}
+
+fn is_left_from_downtime(state: &Alerting, key: &GroupKey, plan: &Plan, context: Context<'_>) -> bool {
+    let Some(downtime) = state.downtime else { return false };
+    let pages = plan.reason.is_timer() || plan.reason == Reason::Firing;
+    let is_overdue = plan.due_since.max(context.released).is_some_and(|due| downtime.has_outlasted(due));
+    if !pages || plan.due_since.is_none() || !is_overdue {
+        return false;
+    }
+
+    let alerts = underlying_alerts(state, key, context);
+    let is_confirmed =
+        |alert: &&Alert| downtime.is_confirmed(state, alert, context.latest_report(alert), context.now);
+    !alerts.is_empty() && !alerts.iter().any(is_confirmed)
+}
+
+fn check_timer(state: &Alerting, key: &GroupKey, mut plan: Plan, context: Context<'_>) -> Plan {
     if !is_due_by_timer(state, &plan, context) {
         return plan;
     }
@@ -40,7 +67,11 @@ fn is_due_by_timer(state: &Alerting, plan: &Plan, context: Context<'_>) -> bool 
 }
 
 /// The unheld alerts of a group, with each summary replaced by the alerts that it stands for.
-fn underlying_alerts<'a>(state: &'a Alerting, key: &GroupKey, context: Context<'_>) -> Vec<&'a Alert> {
+pub(crate) fn underlying_alerts<'a>(
+    state: &'a Alerting,
+    key: &GroupKey,
+    context: Context<'_>,
+) -> Vec<&'a Alert> {
     let mut alerts = Vec::new();
     for alert in firing_alerts(state, key) {
         if alert.source.is_summary() {

@@ -1,11 +1,13 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
+mod shared;
+
 use super::{Action, Context, Plan, PlannedNotification, Reason};
 use crate::log::{GroupKey, KnownLevel, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::subscription::{DeliveryMode, Subscription};
-use crate::{Alert, Alerting, HoldScope};
+use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::aggregate::via;
 use alert_types::{Escalate, Matching, Role};
 use model::{Level, Time};
@@ -20,6 +22,7 @@ enum IdempotencyKey {
 }
 
 /// One alert beside one handler's log entry.
+#[derive(Clone, Copy)]
 struct Case<'a> {
     state: &'a Alerting,
     subscription: Subscription<'a>,
@@ -40,34 +43,56 @@ pub(super) fn plan(
         return Plan::nothing(Reason::UpToDate);
     };
 
-    let handler = subscription.handler;
-    let outdated_level = entry.level_instead_of(alert.level());
-    let sends_reminders =
-        handler.repeat.is_some() && alert.is_firing() && matches!(handler.role, Role::Deliver);
-    if outdated_level.is_none() && !sends_reminders {
-        return Plan::nothing(Reason::UpToDate);
-    }
-
-    let is_correction =
-        entry.sent.is_some_and(|sent| sent.isolated) || matches!(entry.has, KnownLevel::Unknown(_));
-    if is_correction && let Some(hold) = state.correction_hold(topic, alert) {
-        return Plan::held(hold);
-    }
-    if let Some(hold) = state.hold(HoldScope::HandlerPlan, topic, alert, context.now) {
-        return Plan::held(hold);
-    }
-
     let case = Case { state, subscription, alert, entry, context };
-    if let DeliveryMode::Escalation(escalate) = subscription.mode {
-        return case.escalate(escalate);
-    }
-    if let Some(level) = outdated_level {
-        return case.catch_up(level);
-    }
-    case.remind()
+    if state.is_shared(topic, &key.group) { case.plan_shared() } else { case.plan() }
 }
 
 impl Case<'_> {
+    fn plan(&self) -> Plan {
+        let outdated_level = self.entry.level_instead_of(self.alert.level());
+        let reminder_interval = self.reminder_interval().filter(|_| self.alert.is_firing());
+        if outdated_level.is_none() && reminder_interval.is_none() {
+            return Plan::nothing(Reason::UpToDate);
+        }
+        if let Some(hold) = self.hold() {
+            return Plan::held(hold);
+        }
+
+        if let DeliveryMode::Escalation(escalate) = self.subscription.mode {
+            if self.state.topics.level(&escalate.topic, &self.alert.state.id) == self.alert.level() {
+                return self.skip(Reason::UpToDate);
+            }
+            let began = self.entry.since.unwrap_or(self.alert.phase.since);
+            return self.escalate(escalate, began, Outcome::Forward(self.alert.level()));
+        }
+
+        if let Some(level) = outdated_level {
+            return self.catch_up(level);
+        }
+        self.remind(self.notified_at().saturating_add(reminder_interval.unwrap_or_default()))
+    }
+
+    fn reminder_interval(&self) -> Option<Time> {
+        let handler = self.subscription.handler;
+        handler.repeat.filter(|_| matches!(handler.role, Role::Deliver))
+    }
+
+    fn notified_at(&self) -> Time {
+        self.context.notified_at(self.entry).unwrap_or(self.context.plausible(self.alert.phase.since))
+    }
+
+    fn hold(&self) -> Option<Hold> {
+        let Case { state, alert, entry, .. } = self;
+        let topic = self.subscription.topic;
+
+        let is_correction =
+            entry.sent.is_some_and(|sent| sent.isolated) || matches!(entry.has, KnownLevel::Unknown(_));
+        if is_correction && let Some(hold) = state.correction_hold(topic, alert) {
+            return Some(hold);
+        }
+        state.hold(HoldScope::HandlerPlan, topic, alert, self.context.now)
+    }
+
     fn catch_up(&self, has: Level) -> Plan {
         let alert = self.alert;
         let handler = self.subscription.handler;
@@ -87,34 +112,30 @@ impl Case<'_> {
         }
 
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
+        let due = alert.phase.since.min(self.context.now);
         if matches!(handler.role, Role::Aggregate(_)) {
-            return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
+            return self.context.at(due, reason, || Action::Record(Outcome::Forward(alert.level())));
         }
 
         // The receiver may have seen the event's own key, and would drop a correction under it.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
         let key = if is_correction { IdempotencyKey::New } else { IdempotencyKey::OfEvent };
-        Plan::new(self.send(alert, has, key), reason)
+        self.context.at(due, reason, || self.send(alert, has, key))
     }
 
-    fn remind(&self) -> Plan {
-        let Some(interval) = self.subscription.handler.repeat else { return Plan::nothing(Reason::UpToDate) };
+    fn remind(&self, due: Time) -> Plan {
         if !self.matches_change() {
             return Plan::nothing(Reason::Unwanted);
         }
 
-        let last = self.entry.notified_at().unwrap_or(self.alert.phase.since);
-        self.context.at(last.saturating_add(interval), Reason::Reminder, || {
+        self.context.at(due, Reason::Reminder, || {
             self.send(&self.context.with_latest_values(self.alert), self.alert.level(), IdempotencyKey::New)
         })
     }
 
-    fn escalate(&self, escalate: &Escalate) -> Plan {
+    fn escalate(&self, escalate: &Escalate, began: Time, outcome: Outcome) -> Plan {
         let Case { state, alert, context, .. } = self;
-        let forward = || Action::Record(Outcome::Forward(alert.level()));
-        if state.topics.level(&escalate.topic, &alert.state.id) == alert.level() {
-            return self.skip(Reason::UpToDate);
-        }
+        let forward = || Action::Record(outcome);
         if !alert.is_firing() {
             return Plan::new(forward(), Reason::Resolved);
         }
@@ -123,7 +144,7 @@ impl Case<'_> {
         }
 
         // The delay starts again after a silence or another hold, during which nobody was expected to react.
-        let began = context.plausible(self.entry.since.unwrap_or(alert.phase.since));
+        let began = context.plausible(began);
         let silenced =
             state.holds.silences.last_covered(&state.labels(self.subscription.topic, alert), context.now);
         let unattended_since = silenced.into_iter().chain(context.released).fold(began, Time::max);

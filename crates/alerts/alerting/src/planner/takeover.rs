@@ -31,10 +31,11 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
 
     keys.extend(state.groups.of_receiver(topic).map(key_of));
 
-    if subscription.handler.repeat.is_some()
-        && let Some(topic) = state.topics.get(topic)
-    {
-        keys.extend(topic.firing().map(|(id, _)| key_of(id)));
+    let firing = state.topics.get(topic).into_iter().flat_map(|topic| topic.firing()).map(|(id, _)| id);
+    if subscription.handler.repeat.is_some() {
+        keys.extend(firing.map(key_of));
+    } else if matches!(subscription.mode, DeliveryMode::Escalation(_)) {
+        keys.extend(firing.filter(|id| state.is_shared(topic, id)).map(key_of));
     }
 
     keys.extend(state.window_key(&(topic.clone(), subscription.handler.spec.id.clone())));
@@ -194,8 +195,11 @@ fn may_be_newly_held(state: &Alerting, topic: &str, alert: &Alert, now: Time) ->
 
 /// Only silences and acknowledgements have times. Other holds count as they are now.
 fn was_held(state: &Alerting, key: &AlertKey, alert: &Alert, at: Time, now: Time) -> bool {
-    // An acknowledgement that seems older than its alert has the time of another clock, and may be as late as now.
-    let latest = |time| if time < alert.phase.since { now } else { time };
+    // An acknowledgement that seems older than its alert has the time of another clock, and may be as late as now. It can also
+    // come from a higher level.
+    let higher = alert.previous.as_deref().filter(|previous| previous.level > alert.level());
+    let earliest = higher.unwrap_or(&alert.phase).since;
+    let latest = |time| if time < earliest { now } else { time };
     let then = Alert { ack: alert.ack.clone().filter(|ack| latest(ack.time) <= at), ..alert.clone() };
     state.hold(HoldScope::Tree, &key.topic, &then, at).is_some()
 }

@@ -2,6 +2,7 @@
 //!
 //! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
 
+mod shared;
 mod version_3;
 mod world;
 
@@ -21,6 +22,9 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         20 => (alert(), select(&[0, 0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),
         10 => (1..6u8).prop_map(Step::Wait),
+        2 => Just(Step::Wait(18)),
+        1 => (-1..=1i64).prop_map(Step::Clock),
+        1 => any::<bool>().prop_map(Step::GroupByLevel),
         3 => (host(), select(&[0, 8, 60])).prop_map(|(host, seconds)| Step::Silence(host, seconds)),
         2 => (host(), any::<bool>()).prop_map(|(host, is_on)| Step::Inhibit(host, is_on)),
         2 => alert().prop_map(Step::Acknowledge),
@@ -121,8 +125,40 @@ fn version_3_breaks_each_property() {
         (Property::Duplicate, vec![fire(a), wait(), renamed]),
     ] {
         assert!(play(3, &steps).model.violations.contains_key(&property), "{property:?}: {steps:?}");
-        assert_eq!(play(SUPPORTED, &steps).model.violations, [].into(), "{steps:?}");
+        assert_holds(&steps);
     }
+}
+
+fn assert_holds(steps: &[Step]) {
+    let World { model, trace, .. } = play(SUPPORTED, steps);
+    assert!(model.violations.is_empty(), "{:#?}\n{}", model.violations, trace.join("\n"));
+}
+
+#[test]
+fn the_alert_of_a_stopped_task_stops_inhibiting() {
+    use Step::*;
+    assert_holds(&[Level((0, 0), 3), Level((RECEIVED_RULE, 0), 3), Wait(3), Disable(0), Wait(18)]);
+}
+
+#[test]
+fn reminders_continue_after_steps_of_the_clock() {
+    use Step::*;
+    for hours in [1, -1] {
+        assert_holds(&[Level((0, 0), 3), Wait(3), Clock(hours), Wait(18), Clock(0), Wait(18)]);
+    }
+}
+
+#[test]
+fn a_higher_level_does_not_resolve_the_group_of_a_lower_one() {
+    use Step::*;
+    let a = (0, 0);
+    assert_holds(&[GroupByLevel(true), Level(a, 2), Wait(3), Level(a, 3), Wait(3), Level(a, 0)]);
+}
+
+#[test]
+fn the_recovery_of_a_rule_leaves_the_timers_of_another_with_its_id() {
+    use Step::*;
+    assert_holds(&[Level((0, 0), 3), Level((1, 0), 3), Level((1, 0), 0), Wait(18), Level((0, 0), 0)]);
 }
 
 #[test]
@@ -162,6 +198,6 @@ fn rare_sequences() {
         vec![Respond("script", Response::TimeOut), Level(a, 2), Delete(0), Start(0, 2), Level(a, 2)],
         vec![Level(b, 3), Silence(1, 60), Level(a, 0), Level(a, 0), Level(a, 3), Level(b, 2), Wait(5)],
     ] {
-        assert_eq!(play(SUPPORTED, &steps).model.violations, [].into(), "{steps:?}");
+        assert_holds(&steps);
     }
 }

@@ -1,5 +1,6 @@
 //! Takes each step both in a catalog with its planner and in the model.
 
+use super::shared::{self, SharedIds};
 use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
@@ -51,6 +52,10 @@ pub enum Step {
         is_reordered: bool,
         by_host: bool,
     },
+    /// Gives each level groups of its own, as routes by severity do.
+    GroupByLevel(bool),
+    /// Sets the server's clock so many hours ahead of the sources' clocks.
+    Clock(i64),
     Respond(&'static str, Response),
     /// So many retry intervals.
     Wait(u8),
@@ -69,6 +74,10 @@ pub struct World {
     /// The anonymous topic of rule 0.
     anonymous: Name,
     by_host: bool,
+    /// Seconds by which the server's clock is ahead.
+    skew: i64,
+    /// Only version 5 keeps the timers of a shared ID apart.
+    shared: Option<SharedIds>,
     begun: BTreeMap<AlertId, i64>,
     pub trace: Vec<String>,
 }
@@ -97,7 +106,7 @@ fn summarized(message: &str, level: Level) -> Vec<(AlertId, u8)> {
 impl World {
     pub fn new(version: u32) -> World {
         let mut world = World::default();
-        world.model.now = 1000;
+        world.model.now = 10_000;
         world.apply(Command::RaiseVersion { version });
         for (topic, handler) in [
             ("cpu", spec("reminded", "post", json!({"url": "reminded", "repeat-interval": "40s"}))),
@@ -121,7 +130,11 @@ impl World {
             ("second", routed()),
         ];
         world.model.endpoints = endpoints.map(|(name, endpoint)| (name.to_owned(), endpoint)).into();
+        world.model.inhibit_rules = vec![(RECEIVED_RULE, 1), (0, RECEIVED_RULE)];
         world.set_tree(false, false, false);
+        if version >= 5 {
+            world.watch_shared_ids();
+        }
 
         for rule in 0..RECEIVED_RULE {
             world.start(rule, 2);
@@ -129,8 +142,21 @@ impl World {
         world
     }
 
+    fn watch_shared_ids(&mut self) {
+        let [repeat, delay] = [shared::REPEAT, shared::DELAY].map(|seconds| format!("{seconds}s"));
+        for (topic, handler) in [
+            ("all", spec("reminded", "post", json!({"url": shared::REMINDED, "repeat-interval": repeat}))),
+            ("all", spec("escalate", "escalate", json!({"after": delay, "topic": "chief"}))),
+            ("chief", spec("escalated", "post", json!({"url": shared::ESCALATED}))),
+        ] {
+            self.apply(Command::DefineHandler { topic: topic.into(), handler });
+        }
+        self.shared = Some(SharedIds::default());
+    }
+
+    /// The server's clock.
     fn now(&self) -> i64 {
-        self.model.now * SECOND
+        (self.model.now + self.skew) * SECOND
     }
 
     fn apply(&mut self, command: Command) {
@@ -191,6 +217,16 @@ impl World {
             Step::Tree { is_renamed, is_reordered, by_host } => {
                 self.set_tree(is_renamed, is_reordered, by_host)
             }
+            Step::GroupByLevel(by_level) => {
+                if std::mem::replace(&mut self.model.groups_by_level, by_level) != by_level {
+                    self.set_tree(false, false, self.by_host);
+                    self.replace_groups();
+                }
+            }
+            Step::Clock(hours) => {
+                self.skew = hours * 3600;
+                self.disturb();
+            }
             Step::Respond(endpoint, response) => _ = self.responses.insert(endpoint, response),
             Step::Wait(intervals) => (0..intervals).for_each(|_| {
                 self.work();
@@ -214,9 +250,9 @@ impl World {
 
     fn report(&mut self, id @ (rule, host): AlertId, level: u8) {
         let before = self.model.level(id);
-        let now = self.now();
+        let now = self.model.now * SECOND;
         let level = if rule == RECEIVED_RULE && level > 0 { 3 } else { level };
-        if before == level || self.model.stopped.contains(&rule) {
+        if before == level || self.model.stopped.contains_key(&rule) {
             return;
         }
 
@@ -237,11 +273,15 @@ impl World {
         let tags = TagSet::new([("host", name(host))]);
         let previous_level = Level::ALL[before as usize];
         if rule == RECEIVED_RULE {
-            let event =
-                received::event(event.state, previous_level, tags.with("alertname", &name(rule)), Vec::new());
+            let event = received::event(
+                event.state,
+                previous_level,
+                tags.with("alertname", &name(rule)).with("severity", "critical"),
+                Vec::new(),
+            );
             self.apply(Command::ReceiveAlerts {
                 alerts: vec![(event.into(), i64::MAX)],
-                now,
+                now: self.now(),
                 limits: limits(),
             });
         } else {
@@ -294,7 +334,7 @@ impl World {
             id: name(rule),
             topics: self.member.catalog.alerting().topics_of(&name(rule)),
         });
-        self.model.stopped.insert(rule);
+        self.model.stopped.entry(rule).or_insert(self.model.now);
     }
 
     fn delete(&mut self, rule: usize) {
@@ -338,20 +378,31 @@ impl World {
     fn set_tree(&mut self, is_renamed: bool, is_reordered: bool, by_host: bool) {
         let receiver = if is_renamed { "team" } else { "ops" };
         let urls = if is_reordered { ["second", "first"] } else { ["first", "second"] };
+        let mut group_by = vec![if by_host { "host" } else { "alertname" }];
+        group_by.extend(self.model.groups_by_level.then_some("severity"));
+
+        let inhibit_rules = self.model.inhibit_rules.iter().map(|(source, target)| {
+            let [source, target] = [source, target].map(|rule| [format!("alertname={rule}")]);
+            json!({"source_matchers": source, "target_matchers": target, "equal": ["host"]})
+        });
         let tree = json!({
-            "route": {"receiver": receiver, "group_by": [if by_host { "host" } else { "alertname" }],
+            "route": {"receiver": receiver, "group_by": group_by,
                       "group_wait": "3s", "group_interval": "10s", "repeat_interval": "60s"},
             "receivers": [{"name": receiver, "webhook_configs": urls.map(|url| json!({"url": url}))}],
-            "inhibit_rules": [{"source_matchers": ["alertname=2"], "target_matchers": ["alertname=1"], "equal": ["host"]}],
+            "inhibit_rules": Vec::from_iter(inhibit_rules),
         });
         self.apply(Command::SetRoutes { json: Some(tree.to_string()), now: self.now() });
 
         if std::mem::replace(&mut self.by_host, by_host) != by_host {
-            for endpoint in self.model.endpoints.values_mut().filter(|endpoint| endpoint.is_routed) {
-                endpoint.disturbed = self.model.now;
-                for incident in endpoint.incidents.values_mut() {
-                    incident.is_replaced = true;
-                }
+            self.replace_groups();
+        }
+    }
+
+    fn replace_groups(&mut self) {
+        for endpoint in self.model.endpoints.values_mut().filter(|endpoint| endpoint.is_routed) {
+            endpoint.disturbed = self.model.now;
+            for incident in endpoint.incidents.values_mut() {
+                incident.is_replaced = true;
             }
         }
     }
@@ -375,6 +426,14 @@ impl World {
     fn restart(&mut self) {
         self.member.restart();
         self.owner = Owner::default();
+        self.disturb();
+    }
+
+    /// Restarts the deadlines, and allows duplicates for a moment.
+    fn disturb(&mut self) {
+        if let Some(shared) = &mut self.shared {
+            shared.disturbed = self.model.now;
+        }
         for endpoint in self.model.endpoints.values_mut() {
             endpoint.is_in_doubt = true;
             endpoint.disturbed = self.model.now;
@@ -408,6 +467,9 @@ impl World {
                 self.responses.get(&**name).is_some_and(|response| *response != Response::Accept);
         }
         self.model.check();
+        if let Some(shared) = &self.shared {
+            shared.check(&mut self.model);
+        }
     }
 
     fn attempt(&mut self, delivery: &Delivery) -> bool {
@@ -458,6 +520,14 @@ impl World {
 
     fn arrive(&mut self, endpoint: &str, delivery: &Delivery, is_unreported: bool) {
         let state = &delivery.event.state;
+        if let Some(shared) = &mut self.shared
+            && [shared::REMINDED, shared::ESCALATED].contains(&endpoint)
+        {
+            let id = (delivery.event.task.parse().unwrap(), state.id.parse().unwrap());
+            self.trace.push(format!("{}   {endpoint} {id:?} {}", self.model.now, state.level));
+            return shared.receive(&mut self.model, endpoint, id, state.level as u8);
+        }
+
         let routed = |(_, alert): &(_, routing::RoutedAlert)| {
             let [rule, host] =
                 ["alertname", "host"].map(|label| alert.labels.get(label).unwrap().parse().unwrap());
@@ -470,6 +540,8 @@ impl World {
             None => vec![((0, state.id.parse().unwrap()), state.level as u8)],
         };
 
+        let has_old_grouping = state.id.contains("host=") != self.by_host
+            || state.id.contains("severity=") != self.model.groups_by_level;
         let notification = Notification {
             key: delivery.key(),
             time: state.time / SECOND,
@@ -477,7 +549,7 @@ impl World {
             incident: state.id.clone(),
             resolved: alerts.iter().filter(|(_, level)| *level == 0).map(|(id, _)| *id).collect(),
             firing: alerts.iter().copied().filter(|(_, level)| *level > 0).collect(),
-            is_replaced: delivery.group.is_some() && state.id.contains("host=") != self.by_host,
+            is_replaced: delivery.group.is_some() && has_old_grouping,
             is_reminder: delivery.previous_level == state.level,
         };
         self.trace.push(format!("{}   {endpoint} {alerts:?} {}", self.model.now, notification.key));

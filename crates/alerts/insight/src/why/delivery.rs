@@ -365,7 +365,7 @@ impl<'a> Records<'a> {
             return self.silenced(id, "It is held");
         }
 
-        let source = match self.alerting.inhibiting_rule(topic.topic, topic.alert) {
+        let source = match self.alerting.inhibiting_rule(topic.topic, topic.alert, self.now) {
             Some((rule_hold, source)) if rule_hold == *hold => format!(": {}", source.id),
             _ => String::new(),
         };

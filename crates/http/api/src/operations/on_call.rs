@@ -90,8 +90,7 @@ impl Actor {
 
     pub async fn unacknowledge_selected(&self, alerts: Vec<SelectedAlert>) -> Result<(), ApiError> {
         self.authorize(&Method::POST, ACKNOWLEDGE)?;
-        let keys = alerts.iter().map(|alert| (alert.topic.clone(), alert.id.clone())).collect();
-        self.engine().unacknowledge(keys, self.user.as_deref()).await?;
+        self.engine().unacknowledge(&alerts, self.user.as_deref()).await?;
         self.audit("withdrew the acknowledgement of alerts", &alerts);
         Ok(())
     }

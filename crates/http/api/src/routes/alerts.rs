@@ -120,7 +120,7 @@ fn show(catalog: &Catalog, alert: &MergedAlert<'_>, now: Time) -> AlertView {
             comment: ack.comment.clone(),
             time: rfc3339(ack.time),
         }),
-        inhibited: alert.is_inhibited(),
+        inhibited: alert.is_inhibited(now),
         suppressed: suppressed.collect(),
     }
 }

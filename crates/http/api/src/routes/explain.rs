@@ -91,7 +91,7 @@ fn show_hold(
             }
         }
         Hold::InhibitedByRule { rule, equal } => {
-            let source = alerting.inhibiting_rule(explained.topic, explained.alert);
+            let source = alerting.inhibiting_rule(explained.topic, explained.alert, now);
             api_types::Hold {
                 rule: Some(*rule as u64),
                 source: source.map(|(_, source)| source.id.to_string()).unwrap_or_default(),
@@ -102,6 +102,7 @@ fn show_hold(
         Hold::Muted(intervals) => api_types::Hold { intervals: strings(intervals), ..because("muted") },
         Hold::Stopped(_) => because("stopped"),
         Hold::Unconfirmed => because("rejoining"),
+        Hold::Unreported => because("unconfirmed"),
     }
 }
 

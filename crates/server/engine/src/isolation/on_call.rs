@@ -119,9 +119,21 @@ impl Engine {
             return Err(Failure::permanent("the user no longer has the permission"));
         }
         if let Command::AcknowledgeSelected { alerts, .. } = &mut command {
+            for alert in alerts.iter_mut() {
+                follow_down(alert, &isolated.catalog());
+            }
             alerts.retain(|alert| still_applies(alert, &isolated.catalog(), &self.catalog()));
         }
         self.membership.propose_until_applied(command).await.map(drop)
+    }
+}
+
+/// An acknowledgement follows its alert to a lower level.
+fn follow_down(selected: &mut SelectedAlert, isolated: &Catalog) {
+    if let Some(task) = &selected.task
+        && let Some(alert) = isolated.alerting().topics.alert(&selected.topic, &selected.id, task)
+    {
+        selected.level = selected.level.min(alert.level());
     }
 }
 

@@ -258,7 +258,10 @@ impl Machine<'_> {
                 let is_unheld = |alert| {
                     flushed.is_some_and(|group| {
                         view.hold(HoldScope::Topic, &member.0, alert, group.due).is_none()
-                    }) && view.inhibiting_rule(&member.0, alert).is_none()
+                    }) && view
+                        .tree_of(&member.0, alert)
+                        .and_then(|tree| view.groups.inhibiting(tree, alert, |_| true))
+                        .is_none()
                 };
                 has_news |= match membership {
                     Some(_) => tracked.alert.ends.is_some(),

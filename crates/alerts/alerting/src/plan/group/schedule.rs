@@ -13,20 +13,19 @@ impl Survey<'_> {
     /// What is due first, and when. Among those that are due together, the order below decides.
     pub fn next_due(&self, integration: &Integration) -> Option<(Time, Reason)> {
         let now = self.context.now;
-        let flush_after = |ready| self.flush_after(ready).max(now);
         let mut candidates = Vec::new();
 
         if let Some(ready) = self.first_new_alert() {
-            candidates.push((flush_after(ready), Reason::Firing));
+            candidates.push((self.flush_after(ready), Reason::Firing));
         }
 
         if let Some(ready) = self.first_recovery(integration) {
             let reason = if integration.send_resolved { Reason::Resolved } else { Reason::Unwanted };
-            candidates.push((flush_after(ready), reason));
+            candidates.push((self.flush_after(ready), reason));
         }
 
         if let Some(ready) = self.next_reminder() {
-            candidates.push((flush_after(ready), Reason::Reminder));
+            candidates.push((self.flush_after(ready), Reason::Reminder));
         }
 
         if self.former.values().any(|former| matches!(former.fate, Fate::EndedSilently)) {
@@ -37,7 +36,12 @@ impl Survey<'_> {
             candidates.push((now, Reason::Acknowledged));
         }
 
-        candidates.into_iter().min_by_key(|(due, _)| *due)
+        candidates.into_iter().min_by_key(|(due, _)| now.max(*due))
+    }
+
+    /// When the open incident had its last notification.
+    fn notified_at(&self) -> Option<Time> {
+        self.context.notified_at(self.entry).filter(|_| !self.entry.listed().is_empty())
     }
 
     fn first_new_alert(&self) -> Option<Time> {
@@ -81,7 +85,7 @@ impl Survey<'_> {
     }
 
     fn next_reminder(&self) -> Option<Time> {
-        let last = self.entry.incident_notified_at()?;
+        let last = self.notified_at()?;
         self.has_unheld().then(|| last.saturating_add(self.timing.repeat))
     }
 
@@ -113,7 +117,7 @@ impl Survey<'_> {
 
         // The times of a task's events lag behind the clock, so only a received alert can have waited before it arrived.
         let has_waited = alert.source.is_received() && alert.starts().saturating_add(wait) < since;
-        if has_waited || self.entry.incident_notified_at().is_some() {
+        if has_waited || self.notified_at().is_some() {
             return since;
         }
         since.max(self.context.plausible(alert.phase.first_since).saturating_add(wait))
@@ -122,8 +126,8 @@ impl Survey<'_> {
     /// The group's first flush at or after a time.
     fn flush_after(&self, ready: Time) -> Time {
         let interval = self.timing.interval;
-        let first = match self.entry.incident_notified_at() {
-            Some(last) => self.context.plausible(last).saturating_add(interval),
+        let first = match self.notified_at() {
+            Some(last) => last.saturating_add(interval),
             None => ready,
         };
 

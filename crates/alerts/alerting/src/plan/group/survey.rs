@@ -42,7 +42,7 @@ pub(super) struct FormerAlert<'a> {
 }
 
 pub(super) enum Fate<'a> {
-    /// Its end would be a false recovery. Without a hold, an edit has routed it elsewhere.
+    /// Its end would be a false recovery. Without a hold, an edit or a higher level has routed it elsewhere.
     Firing(Option<Hold>),
     /// With the alert's next state, unless its topic has forgotten it.
     Ended(Option<&'a Alert>),
@@ -229,7 +229,7 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, no
 
     let is_in_group = group.is_some_and(|group| group.alerts.contains(key));
     let is_same_occurrence = alert.is_firing() && alert.starts() == listed.alert.starts;
-    let is_rerouted = !is_in_group && is_same_occurrence && alert.level() == listed.alert.level;
+    let is_rerouted = !is_in_group && is_same_occurrence && alert.level() >= listed.alert.level;
     if is_rerouted {
         return Fate::Firing(None);
     }

@@ -63,8 +63,10 @@ pub struct Judge {
 
 impl Judge {
     pub fn new(log: Log) -> Judge {
+        let mut model = Model::default();
+        model.inhibit_rules = vec![(2, 1)];
         Judge {
-            model: Model::default(),
+            model,
             log,
             begun: Instant::now(),
             writes: Vec::new(),

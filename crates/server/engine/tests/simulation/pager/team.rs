@@ -192,9 +192,14 @@ impl Team {
     pub async fn release(&self, host: usize) {
         self.end_silence(host).await;
         let release = |engine: Arc<Engine>| async move {
-            let alerts =
-                engine.catalog().topics().map(|(topic, _)| (topic.clone(), host_name(host).into())).collect();
-            engine.unacknowledge(alerts, None).await
+            let select = |topic: &model::Name| SelectedAlert {
+                topic: topic.clone(),
+                id: host_name(host).into(),
+                task: None,
+                level: model::Level::Critical,
+            };
+            let alerts: Vec<_> = engine.catalog().topics().map(|(topic, _)| select(topic)).collect();
+            engine.unacknowledge(&alerts, None).await
         };
         self.request(&format!("releases host {host}"), release).await;
 

@@ -1,0 +1,35 @@
+//! Alerts that were firing before long downtime.
+
+use super::*;
+
+/// The alerts `a` and `b` fire in groups of their own. The server stops at 100 seconds, and starts again at this time.
+fn resumed_at(seconds: i64) -> Story {
+    let mut story = Story::routed(json!({"group_by": ["host"]}));
+    story.level("a", Critical).level("b", Critical).until(100).got.clear();
+
+    story.now = seconds * SECOND;
+    story.owner = Owner::default();
+    story.member.catalog.alerting_mut().resume(0, story.now);
+    story
+}
+
+#[test]
+fn an_overdue_reminder_waits_for_a_report_of_its_source() {
+    let mut story = resumed_at(36_000);
+    story.until(36_020);
+    for (host, level) in [("a", Critical), ("b", Ok)] {
+        let report = story.publication(host, level, |_| ());
+        story.member.apply(&report).unwrap();
+    }
+    assert_eq!(story.until(36_100).got, ["36030 webhook0 +a", "36030 webhook0 -b"]);
+}
+
+#[test]
+fn a_source_that_reports_rarely_has_its_reminders_after_five_minutes() {
+    assert_eq!(resumed_at(36_000).until(36_400).got, ["36300 webhook0 +a", "36300 webhook0 +b"]);
+}
+
+#[test]
+fn the_restart_of_an_idle_server_delays_no_reminder() {
+    assert_eq!(resumed_at(340).until(400).got, ["350 webhook0 +a", "350 webhook0 +b"]);
+}

@@ -1,0 +1,69 @@
+//! What the handlers of a topic must get when rules 0 and 1 use the same IDs there. Their incidents follow the last event, so
+//! the five properties apply only to the timers.
+
+use std::collections::BTreeMap;
+use test_support::specification::{AlertId, Model, Property, RETRY};
+
+pub const REMINDED: &str = "shared-reminded";
+pub const ESCALATED: &str = "shared-escalated";
+pub const REPEAT: i64 = 40;
+pub const DELAY: i64 = 15;
+
+#[derive(Default)]
+pub struct SharedIds {
+    /// When a crash, a step of the clock or an older version last disturbed the timers.
+    pub disturbed: i64,
+    /// By host: the time of the last firing notification of the handler with reminders.
+    reminded: BTreeMap<usize, i64>,
+    /// By endpoint and host.
+    last_level: BTreeMap<(String, usize), u8>,
+    escalated: BTreeMap<AlertId, u8>,
+}
+
+impl SharedIds {
+    pub fn receive(&mut self, model: &mut Model, endpoint: &str, id @ (_, host): AlertId, level: u8) {
+        if level > 0 && model.level(id) == 0 && model.now > self.disturbed + RETRY {
+            model
+                .violations
+                .entry(Property::FalsePage)
+                .or_insert(format!("{endpoint} at {}: {id:?}", model.now));
+        }
+
+        self.last_level.insert((endpoint.to_owned(), host), level);
+        if endpoint == ESCALATED {
+            self.escalated.insert(id, level);
+        } else if level > 0 {
+            self.reminded.insert(host, model.now);
+        }
+    }
+
+    pub fn check(&self, model: &mut Model) {
+        let now = model.now;
+        let is_overdue = |since: i64, delay| now > since.max(self.disturbed) + delay + 2 * RETRY;
+
+        for (&id @ (rule, host), alert) in model.alerts.iter().filter(|((rule, _), _)| *rule < 2) {
+            let mut violate = |property, what| {
+                model.violations.entry(property).or_insert(format!("{what} at {now}: {id:?}"));
+            };
+
+            if alert.level > 0 {
+                let reminded = self.reminded.get(&host).map_or(alert.since, |at| alert.since.max(*at));
+                if is_overdue(reminded, REPEAT) {
+                    violate(Property::MissedPage, REMINDED);
+                }
+                if is_overdue(alert.since, DELAY) && self.escalated.get(&id) != Some(&alert.level) {
+                    violate(Property::MissedPage, ESCALATED);
+                }
+                continue;
+            }
+
+            let other = model.alerts.get(&(1 - rule, host)).copied().unwrap_or_default();
+            let has_ended = other.level == 0 && is_overdue(alert.since.max(other.since), 0);
+            for endpoint in [REMINDED, ESCALATED] {
+                if has_ended && self.last_level.get(&(endpoint.to_owned(), host)) > Some(&0) {
+                    violate(Property::Orphan, endpoint);
+                }
+            }
+        }
+    }
+}
