@@ -8,6 +8,7 @@ use model::Name;
 use parking_lot::Mutex;
 use pipeline::compile::{CompiledScript, compile_with};
 use pipeline::graph::Graph;
+use pipeline::nodes::alert::Alert;
 use pipeline::nodes::deadman;
 use pipeline::nodes::http_post::{Endpoint, HttpPost};
 use pipeline::nodes::sideload;
@@ -171,6 +172,11 @@ impl Script {
         let mut summaries = BTreeMap::<usize, Arc<Mutex<OutputSummary>>>::new();
         let reported = self.reported(&graph, watched)?;
         let summarized = if watched.conditions { around_conditions(&graph) } else { BTreeSet::new() };
+        if watched.conditions {
+            for alert in graph.nodes.iter().filter_map(|node| node.downcast::<Alert>()) {
+                alert.record_gaps();
+            }
+        }
 
         let names = graph.names();
         for node in reported.union(&summarized).copied().collect::<Vec<_>>() {

@@ -11,7 +11,7 @@ use crate::{Fact, Observation, PreparedTask, TaskOutput, points};
 use model::{Event, Level, Name, Time, Value};
 use parking_lot::Mutex;
 use pipeline::Task;
-use pipeline::nodes::alert::Alert;
+use pipeline::nodes::alert::{Alert, Gap};
 use pipeline::nodes::eval::Eval;
 use pipeline::nodes::from::From;
 use pipeline::nodes::r#where::Where;
@@ -181,6 +181,7 @@ impl Search<'_> {
                     .then(|| self.missing_delivery(&missing, &list.actual))
                     .flatten();
                 delivery
+                    .or_else(|| missing.iter().find_map(|fact| self.gap(fact)))
                     .or_else(|| missing.iter().find_map(|fact| self.missing_event(fact)))
                     .or_else(|| missing.iter().find_map(|fact| self.near_miss(fact, &extra)))
                     .or_else(|| extra.iter().find_map(|fact| self.unwanted(self.event(fact)?)))
@@ -221,6 +222,35 @@ impl Search<'_> {
 
         let Value::Str(wanted) = wanted else { return None };
         Some(format!("no notification is sent by {wanted}: the handlers of the script are {kinds}"))
+    }
+
+    /// A gap in the data has prevented or delayed the expected event.
+    fn gap(&self, fact: &Fact) -> Option<String> {
+        let is_cause = |gap: &Gap| {
+            let has_id = fact.values.get("id").is_none_or(|id| *id == Value::str(&gap.id));
+            let has_level = level_of(fact).is_none_or(|level| level == gap.level);
+            let is_due = fact.time.is_none_or(|time| gap.due <= time);
+            // If the alert has fired in time anyway, the test fails for another reason.
+            let in_time = gap.times.end..=fact.time.unwrap_or(Time::MAX);
+            let has_fired = self.events.iter().any(|event| {
+                event.state.id == gap.id
+                    && event.state.level >= gap.level
+                    && in_time.contains(&event.state.time)
+            });
+            has_id && has_level && is_due && !has_fired
+        };
+
+        self.alerts().find_map(|(node, alert)| {
+            let gap = alert.delaying_gaps().into_iter().find(is_cause)?;
+            let place = self.place(node);
+            let from = self.after(gap.times.start);
+            let to = self.after(gap.times.end);
+            let pending = tick::duration::format_influx(alert.pending_period());
+            Some(format!(
+                "{place} got no point for {} between {from} and {to}: this gap restarted .for({pending})",
+                gap.id
+            ))
+        })
     }
 
     /// An alert never reached the level that was expected, or any one if the test names none.

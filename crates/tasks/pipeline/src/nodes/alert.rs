@@ -5,6 +5,7 @@ mod conflict;
 mod delays;
 mod departed;
 mod evaluation;
+mod gaps;
 pub mod handlers;
 pub(crate) mod id_tags;
 mod inhibiting;
@@ -22,6 +23,7 @@ pub(crate) mod warm_up;
 mod watched;
 
 pub use conflict::CONFLICT;
+pub use gaps::Gap;
 pub(crate) use memory::continue_clocks;
 pub use watched::Thresholds;
 
@@ -32,6 +34,7 @@ use crate::properties;
 use crate::rowwise::compile_lambda;
 use crate::stats::NodeStats;
 use delays::Delays;
+use gaps::GapLog;
 use handlers::{InlineKind, Receiver, ScriptHandler};
 use inhibiting::InhibitingOperator;
 use marks::Marks;
@@ -159,6 +162,8 @@ pub struct Alert {
     receiver: Receiver,
     /// [`Definition::traced`], which every shard asks for.
     traced: OnceLock<Option<String>>,
+    /// Set by [`Alert::record_gaps`].
+    gaps: OnceLock<Arc<GapLog>>,
 }
 
 impl Alert {
@@ -186,6 +191,16 @@ impl Alert {
     pub fn pending_period(&self) -> i64 {
         self.delays.pending
     }
+
+    /// Enables [`Self::delaying_gaps`]. Call it before the task is built, and only for a task with one shard.
+    pub fn record_gaps(&self) {
+        self.gaps.get_or_init(Arc::default);
+    }
+
+    /// The gaps in the data without which a pending period would have been completed.
+    pub fn delaying_gaps(&self) -> Vec<Gap> {
+        self.gaps.get().map(|gaps| gaps.delaying()).unwrap_or_default()
+    }
 }
 
 impl Default for Alert {
@@ -211,6 +226,7 @@ impl Default for Alert {
             handlers: Vec::new(),
             receiver: Receiver::Node,
             traced: OnceLock::new(),
+            gaps: OnceLock::new(),
         }
     }
 }

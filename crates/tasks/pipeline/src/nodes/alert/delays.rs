@@ -53,6 +53,15 @@ impl Clocks {
         }
     }
 
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Each level that is reached, and since when.
+    pub fn starts(&self) -> impl Iterator<Item = (Level, Time)> {
+        Level::ALL.into_iter().skip(1).zip(self.reached).filter_map(|(level, since)| Some((level, since?)))
+    }
+
     /// Whether the period of a level above `current` is running.
     pub fn is_pending(&self, current: Level) -> bool {
         self.reached[current as usize..].iter().any(Option::is_some)

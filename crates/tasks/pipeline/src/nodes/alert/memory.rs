@@ -5,7 +5,7 @@ use super::delays::Clocks;
 use super::departed::{EndedGroups, Legacy};
 use super::levels::SLOTS;
 use super::suppressed::SuppressedPoint;
-use super::timeline::Timeline;
+use super::timeline::{SeriesTiming, Timeline};
 use super::warm_up::WarmUp;
 use crate::state::{AnyStates, States, Trailer};
 use model::{Level, Name, TagSet, Time};
@@ -54,7 +54,8 @@ pub(super) struct Memory {
     pub conflict: Option<Box<Conflict>>,
 }
 
-/// The timeline of each state of a chunk, and then any warm-ups with their positions. It is empty for most alerts.
+/// The timeline of each state of a chunk, any warm-ups with their positions, and then the series of each timeline.
+/// Earlier releases end it after the first or the second part. It is empty for most alerts.
 pub(super) const TRAILER: Trailer<Memory> = Trailer {
     write: |states| {
         let warm_ups = (0..).zip(states).filter_map(|(at, memory)| Some((at, memory.warm_up.as_deref()?)));
@@ -63,13 +64,10 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
             return Vec::new();
         }
 
-        let timelines: Vec<Timeline> = states.iter().map(|memory| memory.timeline).collect();
-        let bytes = if warm_ups.is_empty() {
-            postcard::to_allocvec(&timelines)
-        } else {
-            postcard::to_allocvec(&(timelines, warm_ups))
-        };
-        bytes.expect("plain values always encode")
+        let timelines: Vec<&Timeline> = states.iter().map(|memory| &memory.timeline).collect();
+        let series: Vec<&[SeriesTiming]> =
+            states.iter().map(|memory| memory.timeline.series.as_slice()).collect();
+        postcard::to_allocvec(&(timelines, warm_ups, series)).expect("plain values always encode")
     },
     read: |states, bytes| {
         let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
@@ -77,11 +75,17 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
             memory.timeline = timeline;
         }
 
-        let warm_ups: Vec<(u32, WarmUp)> =
-            if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
+        let (warm_ups, rest): (Vec<(u32, WarmUp)>, _) =
+            if rest.is_empty() { (Vec::new(), rest) } else { postcard::take_from_bytes(rest)? };
         for (at, warm_up) in warm_ups {
             let memory = states.get_mut(at as usize).ok_or(postcard::Error::DeserializeBadEncoding)?;
             memory.warm_up = Some(Box::new(warm_up));
+        }
+
+        let series: Vec<Vec<SeriesTiming>> =
+            if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
+        for (memory, series) in states.iter_mut().zip(series) {
+            memory.timeline.series = series;
         }
         Ok(())
     },
@@ -98,7 +102,7 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     };
 
     for (group, memory) in old.iter() {
-        new.get(group).timeline = memory.timeline;
+        new.get(group).timeline = memory.timeline.clone();
         if let Some(subject) = memory.subject()
             && memory.level != Level::Ok
         {

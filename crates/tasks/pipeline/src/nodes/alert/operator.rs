@@ -12,11 +12,13 @@ use super::conflict::Conflict;
 use super::delays::Delays;
 use super::departed::EndedGroups;
 use super::evaluation::{Evaluation, Rules};
+use super::gaps::GapLog;
 use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
 use super::suppressed::{Observation, SuppressedPoint};
 use super::templates::{Subject, Templates};
+use super::timeline::series_key;
 use super::warm_up::WarmUp;
 use super::watched::WatchedValue;
 use super::{Alert, InhibitRule};
@@ -45,6 +47,7 @@ pub(super) struct Operator {
     delays: Delays,
     /// The longest time between two points of a group that the script causes, in nanoseconds.
     latency: i64,
+    gaps: Option<Arc<GapLog>>,
     lookback: Lookback,
     flapping: Option<Flapping>,
     templates: Templates,
@@ -142,6 +145,7 @@ impl Operator {
             watched: WatchedValue::of(&alert.levels),
             delays: alert.delays,
             latency: Cadence::of(cx.cadences).latency(),
+            gaps: alert.gaps.get().cloned(),
             lookback: cx.lookback.clone(),
             flapping: alert.flapping()?,
             marks: alert.marks.clone(),
@@ -273,7 +277,8 @@ impl Operator {
         let columns = self.watched_columns(cx, states, &run.rows);
 
         for (row, &group) in run.groups.iter().enumerate() {
-            if !self.accepts(cx, states, group, run.rows.times[row]) {
+            let key = || series_key(run.rows.name(row), run.rows.tags.get(row, cx.series));
+            if !self.accepts(cx, states, group, key, run.rows.times[row]) {
                 late += 1;
                 continue;
             }
@@ -369,7 +374,8 @@ impl Operator {
             return false;
         }
 
-        if !self.accepts(cx, states, batch.group, batch.time) {
+        let key = || series_key(&batch.origin.name, &batch.tags);
+        if !self.accepts(cx, states, batch.group, key, batch.time) {
             Operator::count_late(cx, 1);
             return false;
         }

@@ -1,7 +1,9 @@
 //! When the points of a group were taken, so that a pending period counts only the time that was observed.
 
-use model::Time;
+use crate::per_series;
+use model::{TagSet, Time};
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const MINUTE: i64 = 60_000_000_000;
 
@@ -17,16 +19,39 @@ const SKEW_MAX: i64 = MINUTE;
 /// Gaps that restart one pending period. More show that the series reports in bursts.
 const RESTARTS_MAX: u8 = 2;
 
+/// The series that a group tracks. A point of any other counts as the first of its series.
+const SERIES_MAX: usize = 64;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Arrival {
     InOrder,
     /// The time since the previous point was not observed.
     AfterGap,
-    /// The group has had a newer point.
+    /// Its series has had a newer point, or it is a whole gap behind its group.
     Late,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Identifies a series within its group. The hash is stored in checkpoints.
+#[inline]
+pub(super) fn series_key(measurement: &str, tags: &TagSet) -> u64 {
+    xxh3_64_with_seed(measurement.as_bytes(), per_series::key(tags))
+}
+
+/// The longest time without a point that is not a gap.
+fn tolerance(interval: i64, latency: i64) -> i64 {
+    GAP_MAX.max(interval.max(latency).saturating_mul(INTERVALS_MAX))
+}
+
+/// The timing of one series. The series of a group have their own intervals, and arrive with different delays.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SeriesTiming {
+    key: u64,
+    newest: Time,
+    /// Nanoseconds between the two newest timestamps, or 0 if there was only one.
+    interval: i64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Timeline {
     /// The timestamp of the newest point, and the server's clock when it arrived.
     newest: Option<(Time, Time)>,
@@ -36,16 +61,31 @@ pub(crate) struct Timeline {
     interval: i64,
     /// The gaps that have restarted the current pending period.
     restarts: u8,
+    /// Stored in its own part of the trailer, which a checkpoint may lack.
+    /// A `PerSeries` would take a whole tree node for each group, although most have one series.
+    #[serde(skip)]
+    pub(super) series: Vec<SeriesTiming>,
 }
 
 impl Timeline {
-    /// Adds a point. `latency` is the longest time between two points that the script itself causes.
+    /// Adds a point with its [`series_key`]. `latency` is the longest time between two points that the script itself causes.
     #[inline]
-    pub(super) fn add(&mut self, time: Time, now: Time, latency: i64) -> Arrival {
-        let Some((newest, arrived)) = self.newest else {
-            self.newest = Some((time, now));
-            return Arrival::InOrder;
-        };
+    pub(super) fn add(&mut self, key: u64, time: Time, now: Time, latency: i64) -> Arrival {
+        let (newest, arrived) = *self.newest.get_or_insert((time, now));
+        if self.series.is_empty() {
+            // Most groups have one series, so the group's past is taken to be that of this one.
+            self.series = vec![SeriesTiming { key, newest, interval: self.interval }];
+        }
+        let previous = self.add_to_series(key, time, latency);
+
+        // A series that only lags behind another one is in order.
+        if time < newest && previous.is_none_or(|series| series.newest <= time) {
+            let lag_max = tolerance(previous.map_or(0, |series| series.interval), latency);
+            if newest.saturating_sub(time) <= lag_max {
+                self.late_since = None;
+                return Arrival::InOrder;
+            }
+        }
 
         let is_ahead = |time: Time| time.saturating_sub(now) > SKEW_MAX;
         // If only older points arrive for long, the clock of their source was set back.
@@ -58,9 +98,20 @@ impl Timeline {
 
         self.newest = Some((time, now));
         self.late_since = None;
+        if time < newest {
+            // Timestamps of the wrong clock must not make further points late.
+            self.series.retain(|series| series.newest <= time);
+            return Arrival::AfterGap;
+        }
 
+        // A gap is unusual both for the group and for the series. A first interval has nothing to be compared with.
         let gap = time.saturating_sub(newest);
-        let mut gap_max = GAP_MAX.max(self.interval.max(latency).saturating_mul(INTERVALS_MAX));
+        let longest_after =
+            |interval: i64| if interval == 0 { i64::MAX } else { tolerance(interval, latency) };
+        let mut gap_max = longest_after(self.interval);
+        if let Some(series) = previous {
+            gap_max = gap_max.max(longest_after(series.interval));
+        }
         if is_ahead(time) {
             // Time that has not passed yet was not observed.
             gap_max = gap_max.min(now.saturating_sub(arrived).saturating_add(SKEW_MAX.max(latency)));
@@ -69,7 +120,30 @@ impl Timeline {
         if gap > 0 {
             self.interval = gap;
         }
-        if (0..=gap_max).contains(&gap) { Arrival::InOrder } else { Arrival::AfterGap }
+        if gap <= gap_max { Arrival::InOrder } else { Arrival::AfterGap }
+    }
+
+    /// Returns the timing of the series before this point, if it was tracked.
+    #[inline]
+    fn add_to_series(&mut self, key: u64, time: Time, latency: i64) -> Option<SeriesTiming> {
+        if let Some(series) = self.series.iter_mut().find(|series| series.key == key) {
+            let previous = *series;
+            if time > series.newest {
+                series.interval = time.saturating_sub(series.newest);
+                series.newest = time;
+            }
+            return Some(previous);
+        }
+
+        let new = SeriesTiming { key, newest: time, interval: 0 };
+        let has_stopped =
+            |series: &SeriesTiming| time.saturating_sub(series.newest) > tolerance(series.interval, latency);
+        if self.series.len() < SERIES_MAX {
+            self.series.push(new);
+        } else if let Some(stopped) = self.series.iter().position(has_stopped) {
+            self.series[stopped] = new;
+        }
+        None
     }
 
     /// Counts a gap within a pending period. Returns false if the period is to continue.
@@ -95,7 +169,58 @@ mod tests {
     /// Each point is its timestamp and the server's clock, in minutes.
     fn arrivals(points: &[(i64, i64)]) -> Vec<Arrival> {
         let mut timeline = Timeline::default();
-        points.iter().map(|(time, now)| timeline.add(time * MINUTE, now * MINUTE, 0)).collect()
+        points.iter().map(|(time, now)| timeline.add(0, time * MINUTE, now * MINUTE, 0)).collect()
+    }
+
+    /// Each point is its series and its timestamp in minutes. All are in the past.
+    fn add_all(timeline: &mut Timeline, points: &[(u64, i64)]) -> Vec<Arrival> {
+        points.iter().map(|(key, time)| timeline.add(*key, time * MINUTE, 10_000 * MINUTE, 0)).collect()
+    }
+
+    #[test]
+    fn the_first_interval_defines_what_a_gap_is() {
+        assert_eq!(arrivals(&[(0, 0), (60, 60), (400, 400)]), [InOrder, InOrder, AfterGap]);
+    }
+
+    #[test]
+    fn a_lagging_series_is_late_only_behind_its_own_points() {
+        let points = [(1, 10), (2, 8), (1, 11), (2, 9), (2, 8), (1, 10)];
+        assert_eq!(
+            add_all(&mut Timeline::default(), &points),
+            [InOrder, InOrder, InOrder, InOrder, Late, Late]
+        );
+    }
+
+    #[test]
+    fn an_outage_of_several_series_is_a_gap_and_their_backlog_is_late() {
+        let mut timeline = Timeline::default();
+        add_all(&mut timeline, &[(1, 0), (2, 0), (1, 1), (2, 1)]);
+        assert_eq!(
+            add_all(&mut timeline, &[(1, 60), (2, 2), (2, 3), (2, 59)]),
+            [AfterGap, Late, Late, InOrder]
+        );
+    }
+
+    #[test]
+    fn a_checkpoint_without_series_keeps_gaps_and_late_points() {
+        let mut saved = Timeline::default();
+        add_all(&mut saved, &[(1, 0), (1, 1)]);
+        let bytes = postcard::to_allocvec(&saved).unwrap();
+
+        for (time, arrival) in [(0, Late), (2, InOrder), (60, AfterGap)] {
+            let mut loaded: Timeline = postcard::from_bytes(&bytes).unwrap();
+            assert_eq!(add_all(&mut loaded, &[(1, time)]), [arrival]);
+        }
+    }
+
+    #[test]
+    fn a_full_group_replaces_only_series_that_have_stopped() {
+        let mut timeline = Timeline::default();
+        let fleet: Vec<(u64, i64)> = (0..1000).map(|key| (key, 10)).collect();
+        add_all(&mut timeline, &fleet);
+        assert_eq!(add_all(&mut timeline, &[(0, 9), (999, 9)]), [Late, InOrder]);
+        assert_eq!(add_all(&mut timeline, &[(999, 20), (999, 19)]), [InOrder, Late]);
+        assert_eq!(timeline.series.len(), SERIES_MAX);
     }
 
     #[test]

@@ -14,13 +14,28 @@ impl Operator {
     /// Adds a point or batch to the timeline of its group, and restarts a pending period after a gap. Returns false if it is
     /// late, and must be ignored. An alert without a pending period accepts all.
     #[inline]
-    pub(super) fn accepts(&self, cx: &Cx<'_>, states: &mut States<Memory>, group: u32, time: Time) -> bool {
+    pub(super) fn accepts(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        series_key: impl FnOnce() -> u64,
+        time: Time,
+    ) -> bool {
         if self.delays.pending == 0 {
             return true;
         }
+
         let memory = states.get(group);
-        let arrival = memory.timeline.add(time, cx.now, self.latency);
+        let previous = memory.timeline.newest().unwrap_or(time);
+        let arrival = memory.timeline.add(series_key(), time, cx.now, self.latency);
         if arrival == Arrival::AfterGap && memory.timeline.restarts() {
+            if let Some(gaps) = &self.gaps
+                && let Some(clocks) = memory.clocks()
+                && previous < time
+            {
+                gaps.add_gap(group, clocks, previous..time, self.delays.pending);
+            }
             memory.restart_clocks();
         }
         arrival != Arrival::Late
@@ -57,6 +72,7 @@ impl Operator {
         reached: Level,
         time: Time,
     ) -> Level {
+        let time = self.group_time(states, group, time);
         let current = level_of(states, group);
         let mut level = reached;
         let has_delays = self.delays != Delays::default();
@@ -78,6 +94,18 @@ impl Operator {
         if !needs_clocks && states.peek(group).is_some_and(|memory| memory.clocks().is_some()) {
             states.get(group).drop_clocks();
         }
+
+        if let Some(gaps) = &self.gaps {
+            gaps.add_point(group, reached, level, time);
+        }
         level
+    }
+
+    /// The time at which an accepted point counts. With its own timestamp, a lagging series would shorten a period by its lag.
+    fn group_time(&self, states: &States<Memory>, group: u32, time: Time) -> Time {
+        if self.delays.pending == 0 {
+            return time;
+        }
+        states.peek(group).and_then(|memory| memory.timeline.newest()).unwrap_or(time)
     }
 }
