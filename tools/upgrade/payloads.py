@@ -40,6 +40,7 @@ VOLATILE = {
     r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}": "<uuid>",
     # The times of the scenarios' alerts, and the zero time, stay.
     r"(?!2024|0001)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z": "<wall clock>",
+    r"(?<=body\.timestamp = )(?!1709)\d{10}": "<wall clock>",
     r'(?<=x-amz-date = ")\d{8}T\d{6}Z': "<wall clock>",
     r"(?<=Credential=id/)\d{8}": "<date>",
     r"(?<=Signature=)[0-9a-f]{64}": "<signature>",

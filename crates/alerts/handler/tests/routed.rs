@@ -73,6 +73,52 @@ async fn the_default_urgency_is_alertmanagers_or_that_of_the_level() {
 }
 
 #[tokio::test]
+async fn pagers_get_additional_fields_where_the_level_decides() {
+    let with_detail = OPSGENIE.replace("key}", "key, details: {a: '{{ .CommonLabels.absent }}'}}");
+    for (integration, ends, pointer, by_level) in [
+        (PAGERDUTY, None, "/payload/timestamp", json!("1970-01-01T00:01:00Z")),
+        (OPSGENIE, None, "/entity", json!("k")),
+        (OPSGENIE, Some(1), "/note", json!("[RESOLVED] cpu critical (a)")),
+        (with_detail.as_str(), None, "/details/a", json!("")),
+        (VICTOROPS, None, "/timestamp", json!(60)),
+        (VICTOROPS, None, "/data", json!(r#"{"series":null}"#)),
+    ] {
+        for (urgency, expected) in [(Urgency::Alertmanager, None), (Urgency::Level, Some(&by_level))] {
+            let sent = body(integration, |group| {
+                group.urgency = urgency;
+                group.time = 60_000_000_000;
+                group.alerts[0].1.ends = ends;
+            });
+            assert_eq!(sent.await.pointer(pointer), expected, "{integration} {pointer}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_files_settings_replace_the_additional_fields() {
+    let by_level = |group: &mut Notification| group.urgency = Urgency::Level;
+    assert_eq!(body(&OPSGENIE.replace("key}", "key, entity: own}"), by_level).await["entity"], "own");
+
+    let victorops = VICTOROPS.replace("ops}", "ops, custom_fields: {data: a, timestamp: b}}");
+    let sent = body(&victorops, by_level).await;
+    assert_eq!([&sent["data"], &sent["timestamp"]], ["a", "b"]);
+}
+
+/// The upgrade page recommends these settings.
+#[tokio::test]
+async fn pagerdutys_details_can_all_be_strings() {
+    let pagerduty = r#"pagerduty_configs: [{url: URL, routing_key: key, details: {
+        firing: '{{ template "pagerduty.default.instances" .Alerts.Firing }}',
+        resolved: '{{ template "pagerduty.default.instances" .Alerts.Resolved }}',
+        num_firing: '{{ len .Alerts.Firing }}', num_resolved: '{{ len .Alerts.Resolved }}'}}]"#;
+    let sent = body(pagerduty, |group| group.urgency = Urgency::Level).await;
+
+    let details = &sent["payload"]["custom_details"];
+    assert!(details["firing"].as_str().is_some_and(|text| text.contains(" - host = a\n")), "{details}");
+    assert_eq!([&details["resolved"], &details["num_firing"], &details["num_resolved"]], ["", "1", "0"]);
+}
+
+#[tokio::test]
 async fn an_acknowledgement_concerns_the_latest_incident_and_a_recovery_closes_all() {
     let second = Incident { follow_ups: 1, ..Incident::default() };
     let acknowledge = |group: &mut Notification| {

@@ -9,6 +9,7 @@ use crate::services::opsgenie::{
     self, Alert, Api, DESCRIPTION_CHARS_MAX, MESSAGE_CHARS_MAX, NOTE_CHARS_MAX, Remark, Responder,
 };
 use crate::web::{Request, clip};
+use serde_json::Value;
 
 const SOURCE_CHARS_MAX: usize = 100;
 
@@ -22,9 +23,15 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let updates = s.switch("update_alerts");
     let chosen = s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]);
 
+    let own_entity = s.kept("entity", "").if_filled();
+    let group_key = Setting::new(|group| opsgenie::bounded(&group.notification.key)).if_level_decides();
+    let closing_note =
+        s.summary("message", "opsgenie.default.message", Markup::Plain, NOTE_CHARS_MAX).if_level_decides();
+
     let given = s.pairs("details").unless_plain();
+    let empty = s.empty_details();
     let alert = setting!(Alert {
-        entity: s.kept("entity", ""),
+        entity: Setting::new(move |group| own_entity.get(group).unwrap_or_else(|| group_key.get(group))),
         message: s.summary("message", "opsgenie.default.message", Markup::Plain, MESSAGE_CHARS_MAX),
         priority: Setting::new(move |group| chosen
             .get(group)
@@ -38,7 +45,9 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         details: Setting::new(move |group| {
             let labels = group.notification.common_labels();
             let labels = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
-            labels.chain(given.get(group)).map(|(name, value)| (name, value.into())).collect()
+            let mut details = empty.get(group);
+            details.extend(labels.chain(given.get(group)).map(|(name, value)| (name, Value::from(value))));
+            details
         }),
         source: s.kept("source", "opsgenie.default.source").map(|source| clip(&source, SOURCE_CHARS_MAX)),
         tags: s.kept("tags", "").map(|list| split(&list)),
@@ -52,7 +61,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         let mut requests = Vec::new();
         let api = Api { url: &url, key: &key };
 
-        let remark = Remark { source: alert.source.clone(), ..Remark::default() };
+        let note = if group.is_resolved() { closing_note.get(group) } else { String::new() };
+        let remark = Remark { note, source: alert.source.clone() };
         for alias in group.incident_keys(opsgenie::alias) {
             if group.is_resolved() || group.is_acknowledgement() {
                 let action = if group.is_resolved() { "close" } else { "acknowledge" };

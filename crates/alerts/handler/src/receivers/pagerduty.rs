@@ -9,7 +9,7 @@ use crate::services::pagerduty::{
     Action, DETAILS_BYTES_MAX, Event, Image, KEY_CHARS_MAX, Link, Payload, TEXT_CHARS_MAX, Version, rules,
     severity,
 };
-use crate::web::{Request, clip, short_id};
+use crate::web::{Request, clip, short_id, time};
 use config::tables;
 use serde_json::{Value, json};
 
@@ -66,6 +66,7 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
             .or(group.urgency().map(severity))
             .unwrap_or("error")
             .to_owned()),
+        timestamp: Setting::new(|group| time(group.notification.time)).if_level_decides(),
         class: s.kept("class", "").if_filled(),
         component: s.kept("component", ""),
         group: s.kept("group", ""),
@@ -76,6 +77,7 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
 /// The group's alerts and their numbers, with the file's details. A key of the file without a value removes the default.
 fn details(s: &Settings<'_>) -> Setting<Value> {
     let given = s.fields("details");
+    let empty = s.empty_details();
     let written = s.own.value("details").cloned().unwrap_or_default();
     Setting::new(move |group| {
         let alerts = |is_firing| {
@@ -90,7 +92,7 @@ fn details(s: &Settings<'_>) -> Setting<Value> {
         let defaults = defaults
             .filter(|(name, _)| written.get(name).is_none())
             .map(|(name, value)| (name.to_owned(), value));
-        let details: Value = defaults.chain(given.get(group)).collect();
+        let details: Value = defaults.chain(empty.get(group)).chain(given.get(group)).collect();
 
         if details.to_string().len() <= DETAILS_BYTES_MAX {
             return details;

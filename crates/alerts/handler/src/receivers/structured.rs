@@ -34,6 +34,16 @@ impl Settings<'_> {
         }
     }
 
+    /// An empty string for each template in `details`. Where the level decides the urgency, one that yields nothing is sent too.
+    pub fn empty_details(&self) -> Setting<Map<String, Value>> {
+        let written = self.own.value("details").and_then(Value::as_object).into_iter().flatten();
+        let empty: Map<String, Value> = written
+            .filter(|(name, value)| value.is_string() && !name.contains("{{"))
+            .map(|(name, _)| (name.clone(), Value::from("")))
+            .collect();
+        Setting::fixed(empty).if_level_decides().unless_plain()
+    }
+
     /// A mapping of [`Self::structured`] values, without the empty ones.
     pub fn fields(&self, key: &str) -> Setting<Map<String, Value>> {
         self.own.lenient(key).section(key).accept_all();

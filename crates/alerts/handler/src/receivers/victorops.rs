@@ -6,8 +6,9 @@ use super::setting::Setting;
 use super::settings::Settings;
 use crate::markup::Markup;
 use crate::services::victorops::{self, ID_CHARS_MAX, MESSAGE_CHARS_MAX, Message, refusal};
-use crate::web::{Request, short_id};
+use crate::web::{Request, rows, seconds, short_id};
 use config::tables;
+use serde_json::{Map, Value};
 
 /// The fields that decide which incident a message is for, and what happens to it.
 const RESERVED: [&str; 2] = ["message_type", "entity_id"];
@@ -43,10 +44,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             .escaped(Markup::Plain, MESSAGE_CHARS_MAX)
             .if_filled(),
         monitoring_tool: s.kept("monitoring_tool", "victorops.default.monitoring_tool"),
-        // Its rules engine may route by them.
-        custom_fields: s
-            .pairs("custom_fields")
-            .map(|pairs| pairs.into_iter().map(|(name, value)| (name, value.into())).collect()),
+        timestamp: Setting::new(|group| Some(seconds(group.notification.time))).if_level_decides(),
+        custom_fields: custom_fields(s),
     });
 
     Service { refusal, ..Service::new("victorops", &url, &[&key]) }.sender(s, move |group| {
@@ -55,5 +54,16 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         let request = |entity_id| Message { entity_id, ..message.clone() }.request(&url, &key, &routing_key);
         let requests = group.incident_keys(|key| short_id(key, ID_CHARS_MAX)).into_iter().map(request);
         Ok(Request::sequence(requests.collect::<Result<Vec<_>, _>>()?))
+    })
+}
+
+/// The fallback keeps them, because the service's rules engine may route by them.
+fn custom_fields(s: &Settings<'_>) -> Setting<Map<String, Value>> {
+    // The `victorops` handler sends an event's points in this field. A group has none.
+    let data = Setting::fixed(vec![("data".to_owned(), rows(&[]).to_string())]).if_level_decides();
+    let given = s.pairs("custom_fields");
+    Setting::new(move |group| {
+        let pairs = data.get(group).into_iter().chain(given.get(group));
+        pairs.map(|(name, value)| (name, Value::from(value))).collect()
     })
 }
