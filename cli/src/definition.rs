@@ -13,6 +13,7 @@ use config::load_dir::{self, File, Kind};
 use config::task_file::KEYS as TASK_KEYS;
 use handler::Secrets;
 use handler::definition::KEYS as HANDLER_KEYS;
+use routing::Routes;
 use routing::secrets::{self, HIDDEN};
 use serde_json::{Map, Value, json};
 use std::path::Path;
@@ -117,6 +118,14 @@ impl Definition {
         let Value::Object(request) = request else { return false };
         self.text = text(self.kind, &request);
         request != self.request
+    }
+
+    /// Takes the default urgency out of a server's routing tree if the file has none, because applying that file keeps it.
+    pub fn hide_inherited_urgency(&mut self, in_file: &Definition) {
+        if !in_file.request.contains_key(Routes::URGENCY_KEY) {
+            self.request.shift_remove(Routes::URGENCY_KEY);
+            self.text = text(self.kind, &self.request);
+        }
     }
 
     /// The file was exported from a server that hides its secrets.

@@ -102,7 +102,7 @@ fn a_changed_secret_is_applied_and_never_printed() {
         "in/handlers/h.yaml",
         "{topic: t, id: h, kind: pagerduty2, secrets: {routing-key: {file: ../../key}}}",
     );
-    let tree = "{route: {receiver: r}, receivers: [{name: r, pagerduty_configs: [{routing_key_env: KEY}]}]}";
+    let tree = "{default_urgency: level, route: {receiver: r}, receivers: [{name: r, pagerduty_configs: [{routing_key_env: KEY}]}]}";
     site.save("in/routes/tree.yml", tree);
     let apply = |key: &str| {
         site.save("key", &format!("{key}\r\n"));

@@ -36,19 +36,19 @@ class StoredDirectories(unittest.TestCase):
         with stored.unpacked(archive("9233c7a7-single")) as installation:
             installation.start(BINARIES)
             server = installation.servers[0]
-            tree = server.call("GET", "/alerts/routes").json()["config"]
+            pager = {"name": "unused", "opsgenie_configs": [{"api_url": installation.services.url, "api_key": "key"}]}
+            plain = {"route": {"receiver": "none"}, "receivers": [{"name": "none"}, pager]}
 
             def notice(config):
                 return server.call("PUT", "/alerts/routes", {"config": config}).json().get("notice")
 
-            self.assertIn("default_urgency", wait_until("the cluster version has risen", lambda: notice(tree)))
+            wait_until("the urgency is kept", lambda: server.call("GET", "/alerts/routes").json()["default-urgency"] == "level")
             server.call("DELETE", "/alerts/routes")
             server.stop()
             server.start(BINARIES)
-            plain = {"route": {"receiver": "none"}, "receivers": [{"name": "none"}]}
-            self.assertIsNotNone(notice(plain))
+            self.assertIn("add default_urgency: level", notice(plain))
             self.assertIsNone(notice(plain | {"default_urgency": "alertmanager"}))
-            self.assertIsNone(notice(plain))
+            self.assertIn("add default_urgency: alertmanager", notice(plain))
 
     def test_the_check_notices_lost_state(self):
         with stored.unpacked(archive("08c927d9-single")) as installation:

@@ -231,7 +231,7 @@ fn compare(
         definitions.iter().map(|new| (new.kind, new.id.clone())).collect();
     let mut changes = Vec::new();
     for mut new in definitions {
-        let old = server::find(&session.client, new.kind, &new.id)?;
+        let mut old = server::find(&session.client, new.kind, &new.id)?;
         if new.kind == DefinitionKind::Silence && silence::is_expired(&new.id, &new.request) {
             changes.extend(old.map(Change::Delete));
             continue;
@@ -243,6 +243,9 @@ fn compare(
             print_warnings(session, &new.path, checked.notice.as_slice())?;
             if !checked.changed {
                 continue;
+            }
+            if let Some(old) = &mut old {
+                old.hide_inherited_urgency(&new);
             }
         } else if let Some(old) = &old {
             let has_secrets = new.hide_secrets(old);

@@ -9,6 +9,7 @@ use crate::session::Failure;
 use config::load_dir::Kind;
 use glob::Pattern;
 use reqwest::StatusCode;
+use routing::Routes;
 use serde_json::{Map, Value, json};
 
 /// The ID of the only definition of the kind [`Kind::Routes`].
@@ -59,6 +60,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
     let script = text("script");
     let template = text("template-id");
     let error = text("error");
+    let urgency = text("default-urgency");
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
 
     if tick::parse(&script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
@@ -85,7 +87,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
     shown.retain(|name, _| names.contains(&name.as_str()));
 
     if let Some(Value::Object(config)) = shown.remove("config") {
-        shown = config;
+        shown = with_urgency(config, &urgency);
     }
 
     let found = Definition::new(kind, id.to_owned(), String::new(), shown);
@@ -100,6 +102,15 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
     Definition { path, failure: if is_stopped { error } else { String::new() }, ..found }
+}
+
+/// States the default urgency, so that the tree means the same on any server. Older servers do not report it.
+fn with_urgency(mut tree: Map<String, Value>, urgency: &str) -> Map<String, Value> {
+    if !urgency.is_empty() {
+        let position = tree.keys().position(|key| key == Routes::URGENCY_KEY).unwrap_or(0);
+        tree.shift_insert(position, Routes::URGENCY_KEY.to_owned(), json!(urgency));
+    }
+    tree
 }
 
 /// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN`, `handlers/TOPIC/PATTERN`,

@@ -17,6 +17,10 @@ const WITHOUT_RECOVERIES: [&str; 4] = ["slack", "email", "rocketchat", "wechat"]
 /// The integrations that have the setting `send_acknowledged`.
 const PAGERS: [&str; 3] = ["pagerduty", "opsgenie", "victorops"];
 
+/// The integrations whose requests differ with the default urgency.
+const WITH_URGENCY: [&str; 7] =
+    ["pagerduty", "opsgenie", "victorops", "jira", "discord", "msteams", "msteamsv2"];
+
 /// Sections that concern only Alertmanager's own operation. They may hold secrets, and are not stored.
 const IGNORED: [&str; 2] = ["tracing", "event_recorder"];
 
@@ -57,6 +61,9 @@ impl Integration {
 }
 
 impl Routes {
+    /// The key of [`Self::urgency`] in the file.
+    pub const URGENCY_KEY: &str = "default_urgency";
+
     /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
     pub fn read(mut document: Value) -> (Routes, Findings) {
         let problems = Problems::default();
@@ -73,7 +80,7 @@ impl Routes {
 
         let inhibit_rules = file.sections("inhibit_rules").iter().map(Rule::read).collect();
         let severities = Severities::read(&file.section("severities"));
-        let urgency = file.parsed("default_urgency", |text| match text {
+        let urgency = file.parsed(Routes::URGENCY_KEY, |text| match text {
             "alertmanager" => Ok(Urgency::Alertmanager),
             "level" => Ok(Urgency::Level),
             _ => Err("expected alertmanager or level".to_owned()),
@@ -119,6 +126,17 @@ impl Routes {
     /// The receivers of an alert, once for each route in which it ends.
     pub fn receivers_of(&self, labels: &TagSet) -> Vec<&str> {
         self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
+    }
+
+    /// Whether its notifications depend on a default urgency that the file leaves to the installation.
+    pub fn inherits_urgency(&self) -> bool {
+        if self.urgency.is_some() {
+            return false;
+        }
+
+        let mut integrations = self.receivers.values().flatten();
+        integrations.any(|integration| WITH_URGENCY.contains(&integration.kind.as_str()))
+            || self.document.to_string().contains(".UrgencyByLevel")
     }
 
     pub fn has_interval(&self, name: &str) -> bool {

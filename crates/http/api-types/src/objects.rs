@@ -252,7 +252,12 @@ objects! {
         alerts: Option<u64> as "Option<u64>" omit "Option::is_none",
     }
     /// The content of `alertmanager.yml`. Each of its `templates` is an object with `file` and `text`.
-    RoutingTree { link: Link, config: Map<String, Value>, }
+    RoutingTree {
+        link: Link,
+        config: Map<String, Value>,
+        /// The `default_urgency` that is in force, even if `config` has none: `alertmanager` or `level`.
+        default_urgency: String,
+    }
     PendingAlert {
         id: String,
         task: String,

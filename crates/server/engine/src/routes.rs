@@ -10,9 +10,6 @@ use serde_json::Value;
 /// Bytes of a tree with its templates, as JSON.
 const BYTES_MAX: usize = 4 << 20;
 
-const KEPT_URGENCY: &str = "alerts from Prometheus keep the default severity and priority that follow from their level; \
-    add default_urgency: alertmanager to the file for those of Alertmanager";
-
 pub struct AppliedRoutes {
     /// Whether the tree differs from the previous one.
     pub differs: bool,
@@ -53,19 +50,46 @@ impl Engine {
             ));
         }
 
-        let differs = routes.document != *stored;
+        // An export states the urgency that is in force, and the original file may not. Both mean the stored tree.
+        let keeps_urgency = routes.urgency.is_none_or(|stated| stated == urgency);
+        let differs = if keeps_urgency {
+            without_urgency(&routes.document) != without_urgency(stored)
+        } else {
+            routes.document != *stored
+        };
         if differs && !is_dry_run {
             self.propose(Command::SetRoutes { json: Some(routes.document.to_string()), now: self.now() })
                 .await?;
         }
 
-        let keeps_urgency = urgency == Urgency::Level && routes.urgency.is_none();
+        let notice = routes.inherits_urgency().then(|| urgency_notice(urgency));
         let warnings = findings.warnings.iter().map(ToString::to_string).collect();
-        Ok(AppliedRoutes { differs, warnings, notice: keeps_urgency.then_some(KEPT_URGENCY) })
+        Ok(AppliedRoutes { differs, warnings, notice })
     }
 
     /// Deletes the tree; a missing one is no error.
     pub async fn delete_routes(&self) -> Result<(), TaskError> {
         self.propose(Command::SetRoutes { json: None, now: self.now() }).await.map(drop)
+    }
+}
+
+fn without_urgency(document: &Value) -> Value {
+    let mut document = document.clone();
+    if let Some(sections) = document.as_object_mut() {
+        sections.shift_remove(Routes::URGENCY_KEY);
+    }
+    document
+}
+
+fn urgency_notice(inherited: Urgency) -> &'static str {
+    match inherited {
+        Urgency::Level => {
+            "on this server, the level of an alert from Prometheus decides its default severity and priority; \
+             add default_urgency: level to the file, or a new server will use Alertmanager's defaults"
+        }
+        Urgency::Alertmanager => {
+            "on this server, alerts from Prometheus get Alertmanager's default severity and priority; \
+             add default_urgency: alertmanager to the file to confirm that, or default_urgency: level to let their level decide"
+        }
     }
 }

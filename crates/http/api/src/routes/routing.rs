@@ -3,17 +3,28 @@
 use crate::call::Call;
 use crate::json::link;
 use crate::reply::Reply;
+use alert_types::notification::Urgency;
 use api_types::{AppliedRoutes, BASE, NewRoutingTree, RoutingTree};
 use http::StatusCode;
 use serde_json::Value;
 
 /// GET /alerts/routes
 pub async fn show(call: Call) -> Reply {
-    let routes = call.server.engine.catalog().routes().cloned();
+    let (routes, urgency) = {
+        let catalog = call.server.engine.catalog();
+        (catalog.routes().cloned(), catalog.alerting().urgency)
+    };
+    let urgency = match urgency {
+        Urgency::Alertmanager => "alertmanager",
+        Urgency::Level => "level",
+    };
+
     match routes.map(|routes| routing::secrets::hidden(&routes.document)) {
-        Some(Value::Object(config)) => {
-            Reply::object(RoutingTree { link: link("self", &format!("{BASE}/alerts/routes")), config })
-        }
+        Some(Value::Object(config)) => Reply::object(RoutingTree {
+            link: link("self", &format!("{BASE}/alerts/routes")),
+            config,
+            default_urgency: urgency.to_owned(),
+        }),
         _ => Reply::error(StatusCode::NOT_FOUND, "there is no routing tree"),
     }
 }
