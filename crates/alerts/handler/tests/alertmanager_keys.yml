@@ -1,5 +1,5 @@
-# Every key of Alertmanager 0.33's configuration, by its place. Each is tried alone, beside `required`. A key in `keys` must
-# be accepted without a word, and one in `ignored` with a warning. URL, FILE and PEM stand for valid values.
+# Every key of Alertmanager 0.33's configuration, by its place. Each is tried alone, beside `required`, where `X_file` replaces `X`.
+# A key in `keys` must be accepted without a word, and one in `ignored` with a warning. URL, FILE and PEM stand for valid values.
 places:
 - place: ''
   keys: {templates: [], inhibit_rules: [], time_intervals: [], mute_time_intervals: []}
@@ -39,6 +39,7 @@ places:
     basic_auth: {username: a, password: b}, authorization: {type: Token, credentials_file: FILE}, bearer_token: a,
     bearer_token_file: FILE, enable_http2: false, follow_redirects: false, proxy_from_environment: true,
     http_headers: {X-A: {values: [a], secrets: [b], files: [FILE]}} }
+  ignored: {enable_http2: true}
 - place: receivers.0.webhook_configs.0.http_config
   above: {url: URL}
   required: {proxy_url: 'socks5://proxy.example:1080'}
@@ -48,8 +49,13 @@ places:
   required: {client_id: a, token_url: URL, proxy_url: URL}
   keys: {
     client_secret: a, client_secret_file: FILE, scopes: [a], endpoint_params: {a: b}, tls_config: {}, no_proxy: a,
-    proxy_from_environment: false, proxy_connect_header: {X-A: [a]}, grant_type: client_credentials, client_certificate_key: PEM,
-    client_certificate_key_file: FILE, client_certificate_key_id: a, signature_algorithm: RS512, iss: a, audience: a, claims: {a: b} }
+    proxy_from_environment: false, proxy_connect_header: {X-A: [a]}, grant_type: client_credentials }
+  ignored: {client_certificate_key: PEM, client_certificate_key_id: a, signature_algorithm: RS512, iss: a, audience: a, claims: {a: b}}
+- place: receivers.0.webhook_configs.0.http_config.oauth2
+  above: {url: URL}
+  required: {client_id: a, token_url: URL, grant_type: 'urn:ietf:params:oauth:grant-type:jwt-bearer', client_certificate_key: PEM}
+  keys: {client_certificate_key_file: FILE, client_certificate_key_id: a, signature_algorithm: RS512, iss: a, audience: a, claims: {a: b}}
+  ignored: {client_secret: a}
 - place: receivers.0.webhook_configs.0.http_config.tls_config
   above: {url: URL}
   keys: {
@@ -59,7 +65,7 @@ places:
   required: {webhook_url: URL}
   keys: {http_config: {}, webhook_url_file: FILE, content: a, title: a, message: a, username: a, avatar_url: URL}
 - place: receivers.0.email_configs.0
-  required: {to: a@example.com, from: b@example.com, smarthost: 'host:25'}
+  required: {to: a@example.com, from: b@example.com, smarthost: 'host:25', auth_username: a}
   keys: {
     hello: a, auth_username: a, auth_password: a, auth_password_file: FILE, auth_secret: a, auth_secret_file: FILE, auth_identity: a,
     headers: {Subject: a, Cc: c@example.com}, html: a, text: a, require_tls: false, tls_config: {server_name: a},
@@ -68,7 +74,7 @@ places:
   required: {url: URL}
   keys: {http_config: {}, url_file: FILE, alert_source_token: a, alert_source_token_file: FILE, max_alerts: 1, timeout: 1s}
 - place: receivers.0.jira_configs.0
-  required: {api_url: URL, project: A, issue_type: Bug}
+  required: {api_url: URL, project: A, issue_type: Bug, reopen_transition: a, reopen_duration: 1d}
   keys: {
     http_config: {}, api_type: cloud, summary: {template: a, enable_update: false}, description: a, labels: [a], priority: a,
     reopen_transition: a, resolve_transition: a, wont_fix_resolution: a, reopen_duration: 1d, fields: {a: {b: c}} }
@@ -97,9 +103,13 @@ places:
 - place: receivers.0.pagerduty_configs.0
   required: {routing_key: a}
   keys: {
-    http_config: {}, service_key: a, service_key_file: FILE, routing_key_file: FILE, url: URL, client: a, client_url: a, description: a,
+    http_config: {}, routing_key_file: FILE, url: URL, client: a, client_url: a, description: a,
     details: {a: b}, images: [{src: a, alt: a, href: a}], links: [{href: a, text: a}], source: a, severity: info, class: a, component: a,
     group: a, timeout: 1s }
+- place: receivers.0.pagerduty_configs.0
+  required: {service_key: a}
+  keys: {service_key_file: FILE, client: a, client_url: a, description: a, details: {a: b}}
+  ignored: {url: URL, routing_key: a, severity: info, source: a, class: a, component: a, group: a, links: [{href: a}], images: [{src: a}]}
 - place: receivers.0.pushover_configs.0
   required: {user_key: a, token: a}
   keys: {
@@ -115,17 +125,24 @@ places:
 - place: receivers.0.slack_configs.0
   required: {api_url: 'https://slack.example/api/chat.postMessage'}
   keys: {
-    http_config: {}, api_url_file: FILE, app_token: a, app_token_file: FILE, app_url: URL, channel: a, username: a, color: a, title: a,
+    http_config: {}, api_url_file: FILE, channel: a, username: a, color: a, title: a,
     title_link: a, pretext: a, text: a, message_text: a, fields: [{title: a, value: a, short: true}], short_fields: true, footer: a,
     fallback: a, callback_id: a, icon_emoji: a, icon_url: a, image_url: a, thumb_url: a, link_names: true, mrkdwn_in: [text],
     update_message: true, timeout: 1s,
-    actions: [{type: button, text: a, url: a, style: a, name: a, value: a, confirm: {text: a, title: a, ok_text: a, dismiss_text: a}}] }
+    actions: [
+      {type: button, text: a, url: a},
+      {type: button, text: a, style: a, name: a, value: a, confirm: {text: a, title: a, ok_text: a, dismiss_text: a}}] }
+  ignored: {app_url: URL}
+- place: receivers.0.slack_configs.0
+  required: {app_token: a}
+  keys: {app_token_file: FILE, app_url: URL}
+  ignored: {api_url: URL, http_config: {bearer_token: a}, actions: [{type: button, text: a, url: a, name: a}]}
 - place: receivers.0.sns_configs.0
   required: {topic_arn: a}
   keys: {
     http_config: {}, api_url: URL, subject: a, message: a, attributes: {a: b},
     sigv4: {region: a, access_key: a, secret_key: a, profile: a, role_arn: a, external_id: a, use_fips_sts_endpoint: true} }
-  ignored: {use_aws_http_client: true}
+  ignored: {use_aws_http_client: true, timeout: 1s, http_config: {bearer_token: a}, sigv4: {external_id: a}}
 - place: receivers.0.sns_configs.0
   keys: {phone_number: '+1', target_arn: a}
 - place: receivers.0.telegram_configs.0

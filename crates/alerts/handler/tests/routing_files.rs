@@ -44,7 +44,9 @@ fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
             for (name, value) in members(&entry["above"]) {
                 place(&mut file, &path[..4])[name] = value.clone();
             }
-            for (name, value) in members(&entry["required"]).chain([(key, value)]) {
+            let replaced = key.strip_suffix("_file");
+            let required = members(&entry["required"]).filter(|(name, _)| Some(name.as_str()) != replaced);
+            for (name, value) in required.chain([(key, value)]) {
                 place(&mut file, &path)[name] = value.clone();
             }
 
@@ -55,6 +57,42 @@ fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
     }
 
     assert!(count > 280, "{count}");
+}
+
+#[test]
+fn a_key_that_another_makes_ineffective_gets_one_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("FILE"), URL).unwrap();
+
+    for (kind, settings, key) in [
+        ("pagerduty", "service_key: a", "global.pagerduty_url"),
+        ("email", "to: a@b, auth_password: a", "auth_password"),
+        ("email", "to: a@b, require_tls: false, tls_config: {server_name: a}", "tls_config"),
+        ("email", "to: a@b, threading: {thread_by_date: daily}", "thread_by_date"),
+        ("incidentio", "url: URL, alert_source_token: a, http_config: {bearer_token: b}", "bearer_token"),
+        ("jira", "api_url: URL, project: A, issue_type: B, reopen_duration: 1h", "reopen_duration"),
+        ("jira", "api_url: URL, project: A, issue_type: B, reopen_transition: a", "reopen_transition"),
+        ("mattermost", "webhook_url: URL, title: a, attachments: [{text: a}]", "title"),
+        ("mattermost", "webhook_url: URL, priority: {requested_ack: true}", "requested_ack"),
+        ("opsgenie", "api_key: a, http_config: {basic_auth: {username: a}}", "basic_auth"),
+        ("webhook", "url: URL, url_file: FILE", "0.url:"),
+        ("webhook", "url: URL, payload: {a: b}, max_alerts: 1", "max_alerts"),
+        ("webhook", "url: URL, http_config: {basic_auth: {password: a}}", "password"),
+        ("webhook", "url: URL, http_config: {authorization: {type: a}}", "type"),
+        ("webhook", "url: URL, http_config: {authorization: {credentials: a}, bearer_token: b}", "bearer"),
+        ("webhook", "url: URL, http_config: {proxy_url: URL, proxy_from_environment: true}", "proxy_from"),
+        ("webhook", "url: URL, http_config: {tls_config: {ca: '-----BEGIN', ca_file: a}}", "ca_file"),
+        ("webhook", "url: URL, http_config: {tls_config: {min_version: TLS10}}", "min_version"),
+    ] {
+        let text = format!(
+            "global: {{pagerduty_url: URL, smtp_from: a@b, smtp_smarthost: 'a:25'}}
+route: {{receiver: r}}
+receivers: [{{name: r, {kind}_configs: [{{{settings}}}]}}]"
+        );
+        let (result, warnings) = read(&text.replace("URL", &format!("'{URL}'")), directory.path());
+        assert_eq!((result.err(), warnings.len()), (None, 1), "{settings}: {warnings:?}");
+        assert!(warnings[0].contains(key) && warnings[0].contains("ignored"), "{warnings:?}");
+    }
 }
 
 #[test]
@@ -104,7 +142,11 @@ receivers:
           proxy_url: http://me:s3cret@proxy
           proxy_connect_header: {X-A: [s3cret]}
           tls_config: {key: '-----BEGIN s3cret'}
-          oauth2: {client_id: a, token_url: 'http://a:s3cret@a', client_secret: s3cret, client_certificate_key: s3cret}
+          oauth2: {client_id: a, token_url: 'http://a:s3cret@a', client_secret: s3cret}
+      - url: http://a
+        http_config:
+          oauth2: {client_id: a, token_url: 'http://a', client_certificate_key: s3cret,
+            grant_type: 'urn:ietf:params:oauth:grant-type:jwt-bearer'}
 ";
     let stored = read(text, Path::new("")).0.unwrap();
     let mut shown = routing::secrets::hidden(&stored);

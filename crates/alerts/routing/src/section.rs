@@ -90,10 +90,16 @@ impl<'a> Section<'a> {
         self.note(|findings| &mut findings.warnings, keys, message);
     }
 
-    /// Accepts a key that cannot affect a notification.
+    /// Accepts a key that cannot affect a notification. It warns unless the value is false or empty.
     pub fn ignore(&self, key: &str, why: &str) {
-        if self.value(key).is_some_and(|value| *value != false) {
+        if self.value(key).is_some_and(|value| *value != false && *value != "") {
             self.warn(&[key], format_args!("ignored: {why}"));
+        }
+    }
+
+    pub fn ignore_all(&self, keys: &[&str], why: &str) {
+        for key in keys {
+            self.ignore(key, why);
         }
     }
 

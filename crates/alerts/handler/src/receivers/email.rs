@@ -87,7 +87,15 @@ fn server(s: &Settings<'_>) -> Server {
         section.warn(&["max_version"], "ignored: TLS 1.3 is used if the mail server offers it");
     }
 
+    if security == Security::None {
+        s.own.ignore("tls_config", "require_tls is false");
+    }
+
     let username = inherited("auth_username");
+    if username.is_empty() {
+        s.own.ignore_all(&["auth_password", "auth_secret", "auth_identity"], "it needs auth_username");
+    }
+
     Server {
         host: host.to_owned(),
         port,
@@ -141,6 +149,7 @@ fn thread(s: &Settings<'_>) -> Vec<Setting<(String, String)>> {
     if threading.flag("enabled") == Some(true) {
         ["References", "In-Reply-To"].map(header).into()
     } else {
+        threading.ignore("thread_by_date", "threading is not enabled");
         Vec::new()
     }
 }

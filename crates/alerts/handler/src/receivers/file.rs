@@ -19,9 +19,11 @@ pub fn read_with(
     warnings: &mut Vec<String>,
 ) -> Result<Value, String> {
     let mut document = document(text, warnings)?;
-    let mut problems = Vec::new();
+    let mut of_secrets = Findings::default();
     let directory = path.parent().unwrap_or(Path::new(""));
-    inline_secrets(&mut document, &mut Vec::new(), secrets, &mut problems);
+    inline_secrets(&mut document, &mut Vec::new(), secrets, &mut of_secrets);
+    warnings.extend(located(text, &of_secrets.warnings));
+    let mut problems = of_secrets.errors;
 
     if let Some(Value::Array(entries)) = document.get_mut("templates") {
         *entries = inline_templates(entries, directory, &mut problems, warnings);
@@ -71,19 +73,14 @@ fn located(text: &str, problems: &[Problem]) -> Vec<String> {
 const READ_FROM_FILES: [&str; 2] = ["chat_id", "username"];
 
 /// Replaces `password_file` and `password_env` by `password`, and so on.
-fn inline_secrets(
-    value: &mut Value,
-    path: &mut Vec<String>,
-    secrets: Secrets<'_>,
-    problems: &mut Vec<Problem>,
-) {
+fn inline_secrets(value: &mut Value, path: &mut Vec<String>, secrets: Secrets<'_>, findings: &mut Findings) {
     let children: Vec<(String, &mut Value)> = match value {
         Value::Array(items) => {
             items.iter_mut().enumerate().map(|(at, item)| (at.to_string(), item)).collect()
         }
         Value::Object(fields) => {
             if path.first().is_some_and(|top| top == "global" || top == "receivers") {
-                resolve_references(fields, path, secrets, problems);
+                resolve_references(fields, path, secrets, findings);
             }
             fields.iter_mut().map(|(key, field)| (key.clone(), field)).collect()
         }
@@ -92,7 +89,7 @@ fn inline_secrets(
 
     for (key, child) in children {
         path.push(key);
-        inline_secrets(child, path, secrets, problems);
+        inline_secrets(child, path, secrets, findings);
         path.pop();
     }
 }
@@ -101,14 +98,15 @@ fn resolve_references(
     fields: &mut Map<String, Value>,
     path: &[String],
     secrets: Secrets<'_>,
-    problems: &mut Vec<Problem>,
+    findings: &mut Findings,
 ) {
+    let Findings { errors, warnings } = findings;
     let list = path.iter().rev().find(|key| key.parse::<usize>().is_err()).map_or("", String::as_str);
     let mut resolve = |key: &str, reference: &str| {
         let text =
             if key.ends_with("_env") { secrets.environment(reference) } else { secrets.file(reference) };
         Value::from(text.unwrap_or_else(|message| {
-            problems.push(Problem { path: [path, &[key.to_owned()]].concat(), message });
+            errors.push(Problem { path: [path, &[key.to_owned()]].concat(), message });
             routing::secrets::HIDDEN.to_owned()
         }))
     };
@@ -122,7 +120,11 @@ fn resolve_references(
         if is_plain || (is_secret(list, setting) && !list.ends_with("tls_config")) {
             let reference = fields.shift_remove(&key).unwrap_or_default();
             if let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) {
-                fields.insert(setting.to_owned(), resolve(&key, reference));
+                let replaced = fields.insert(setting.to_owned(), resolve(&key, reference));
+                if replaced.is_some_and(|value| !value.is_null() && value != "") {
+                    let message = format!("ignored: {key} replaces it");
+                    warnings.push(Problem { path: [path, &[setting.to_owned()]].concat(), message });
+                }
             }
         }
     }

@@ -59,14 +59,29 @@ impl Settings<'_> {
         let parent = if self.own.value("http_config").is_some() { &self.own } else { self.global };
         let http = parent.section("http_config");
 
-        // Accepted and ignored: it only permits a protocol.
-        http.flag("enable_http2");
+        if http.flag("enable_http2") == Some(true) {
+            http.ignore("enable_http2", "notifications are sent with HTTP/1.1");
+        }
+
         let connection = Connection {
             ignores_redirects: http.flag("follow_redirects") == Some(false),
             ..connection(&http)
         };
         let oauth = http.value("oauth2").map(|_| oauth(&http.section("oauth2")));
         TransportSettings { connection, headers: headers(&http), oauth, timeout: self.duration("timeout") }
+    }
+
+    /// For an integration that sets `Authorization` itself.
+    pub fn ignore_credentials(&self, why: &str) {
+        self.ignore_in_http_config(&["authorization", "basic_auth", "bearer_token", "oauth2"], why);
+    }
+
+    /// Concerns only the integration's own section, because others may need the keys in the global one.
+    pub fn ignore_in_http_config(&self, keys: &[&str], why: &str) {
+        let http = self.own.section("http_config");
+        http.ignore_all(keys, why);
+        // `transport` reports the unknown keys.
+        http.accept_all();
     }
 }
 
@@ -80,6 +95,15 @@ fn headers(http: &Section<'_>) -> Vec<(String, String)> {
     let token = authorization.filled("credentials").or(http.filled("bearer_token"));
     if user.is_some() && token.is_some() {
         http.warn(&[], "it has both basic_auth and a token; the token is ignored");
+    }
+    if user.is_none() {
+        login.ignore("password", "it needs username");
+    }
+    if token.is_none() {
+        authorization.ignore("type", "it needs credentials");
+    }
+    if authorization.filled("credentials").is_some() {
+        http.ignore("bearer_token", "authorization.credentials replaces it");
     }
 
     let credentials =
@@ -124,6 +148,7 @@ fn proxy(section: &Section<'_>) -> Proxy {
         return if uses_environment == Some(false) { Proxy::None } else { Proxy::FromEnvironment };
     };
 
+    section.ignore("proxy_from_environment", "proxy_url replaces it");
     if url != HIDDEN
         && !Url::parse(&url).is_ok_and(|url| ["http", "https", "socks5", "socks5h"].contains(&url.scheme()))
     {
@@ -139,6 +164,9 @@ pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
         if inline.as_ref().is_some_and(|pem| pem != HIDDEN && !pem.contains("-----BEGIN")) {
             section.report(&[key], "expected text in PEM form");
         }
+        if inline.is_some() {
+            section.ignore(&format!("{key}_file"), &format!("{key} replaces it"));
+        }
         inline.or(path).unwrap_or_default()
     });
 
@@ -148,6 +176,10 @@ pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
             minor.ok_or_else(|| "expected TLS10, TLS11, TLS12 or TLS13".to_owned())
         })
     };
+
+    if matches!(minor("min_version"), Some(0 | 1)) {
+        section.ignore("min_version", "TLS 1.2 is the oldest supported version");
+    }
 
     let versions = match (minor("min_version").unwrap_or(2), minor("max_version").unwrap_or(3)) {
         (..=2, 3) => Versions::All,
@@ -206,8 +238,22 @@ fn assertion(section: &Section<'_>) -> Option<Assertion> {
     let key_id = section.filled("client_certificate_key_id");
     section.value("client_certificate_key");
     match section.filled("grant_type").as_deref() {
-        None | Some("client_credentials") => None,
+        None | Some("client_credentials") => {
+            section.ignore_all(
+                &[
+                    "client_certificate_key",
+                    "client_certificate_key_id",
+                    "signature_algorithm",
+                    "iss",
+                    "audience",
+                    "claims",
+                ],
+                &format!("it needs the grant_type {}", Assertion::GRANT_TYPE),
+            );
+            None
+        }
         Some(Assertion::GRANT_TYPE) => {
+            section.ignore("client_secret", "this grant_type uses client_certificate_key");
             Some(Assertion { key: section.required("client_certificate_key"), key_id, algorithm, claims })
         }
         Some(_) => {

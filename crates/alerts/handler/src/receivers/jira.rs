@@ -34,6 +34,13 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         ["resolve_transition", "reopen_transition"].map(|key| s.own.text(key).unwrap_or_default());
     let reopen_duration = s.duration("reopen_duration");
     let reopen_within = if reopen_transition.is_empty() { None } else { reopen_duration };
+    if reopen_within.is_none() {
+        s.own.ignore_all(
+            &["reopen_transition", "reopen_duration"],
+            "reopening needs both reopen_transition and reopen_duration",
+        );
+    }
+
     let search = Search { reopen_within, wont_fix: s.own.filled("wont_fix_resolution") };
     let (fields, kept) = fields(s, url.trim_end_matches('/').ends_with("/3"));
 

@@ -12,6 +12,23 @@ use serde_json::{Value, json};
 
 const CHARS_MAX: usize = 16_383;
 
+/// The keys that [`attachment`] reads, apart from `text`.
+const ATTACHMENT_KEYS: &[&str] = &[
+    "fallback",
+    "color",
+    "fields",
+    "title",
+    "title_link",
+    "pretext",
+    "author_name",
+    "author_link",
+    "author_icon",
+    "image_url",
+    "thumb_url",
+    "footer",
+    "footer_icon",
+];
+
 payload! {
     struct Message {
         text: String,
@@ -46,6 +63,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             Setting::new(move |group| vec![Attachment { text: Some(body.get(group)), ..own.get(group) }]);
         (Setting::fixed(String::new()), with_text)
     } else {
+        s.own.ignore_all(ATTACHMENT_KEYS, "set it in each of the attachments");
         (
             body,
             Setting::all(listed.into_iter().map(|section| attachment(&s.with(section), false)).collect())
@@ -95,6 +113,15 @@ fn attachment(s: &Settings<'_>, has_defaults: bool) -> Setting<Attachment> {
 fn priority(s: &Settings<'_>) -> Setting<Option<Priority>> {
     let requests_ack = s.switch("requested_ack");
     let persists = s.switch("persistent_notifications");
+
+    let written = s.own.filled("priority").unwrap_or_default().trim().to_ascii_lowercase();
+    if matches!(written.as_str(), "" | "standard") {
+        s.own.ignore("requested_ack", "it needs the priority important or urgent");
+    }
+    if matches!(written.as_str(), "" | "standard" | "important") {
+        s.own.ignore("persistent_notifications", "it needs the priority urgent");
+    }
+
     s.choice("priority", &["urgent", "important", "standard"]).map(move |priority| {
         priority.map(|priority| Priority {
             priority: priority.to_owned(),

@@ -20,6 +20,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     );
     let secret = s.required("api_key", "opsgenie_api_key");
     let key = s.rendered("api_key", &secret);
+    s.ignore_credentials("api_key replaces it");
     let updates = s.switch("update_alerts");
     let chosen = s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]);
 

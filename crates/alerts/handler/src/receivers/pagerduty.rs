@@ -15,12 +15,14 @@ use serde_json::{Value, json};
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("url", "pagerduty_url", &tables::Pagerduty2::default().url);
-    s.own.value("routing_key");
     let (version, kind, url, key) = match s.own.filled("service_key") {
         Some(_) => (Version::One, "pagerduty", tables::Pagerduty::default().url, "service_key"),
         None => (Version::Two, "pagerduty2", url, "routing_key"),
     };
     let secret = s.own.required(key);
+    if version == Version::One {
+        ignore_version_2_keys(s);
+    }
 
     let event = setting!(Event {
         routing_key: s.rendered(key, &secret),
@@ -47,6 +49,20 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         let request = |incident_key| Event { action, incident_key, ..event.clone() }.request(version, &url);
         Ok(Request::sequence(keys.into_iter().map(request)))
     })
+}
+
+fn ignore_version_2_keys(s: &Settings<'_>) {
+    s.own.ignore_all(
+        &["routing_key", "severity", "source", "class", "component", "group", "links", "images"],
+        "service_key selects version 1 of the Events API, which lacks it",
+    );
+
+    let why =
+        "events with service_key always go to PagerDuty's public address; use routing_key for another one";
+    s.own.ignore("url", why);
+    if s.global.filled("pagerduty_url").is_some_and(|url| url != tables::Pagerduty2::default().url) {
+        s.own.warn(&["service_key"], format_args!("global.pagerduty_url is ignored: {why}"));
+    }
 }
 
 fn payload(s: &Settings<'_>) -> Setting<Payload> {

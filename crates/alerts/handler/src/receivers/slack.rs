@@ -73,8 +73,15 @@ fn endpoint(s: &Settings<'_>) -> (String, String) {
     let inherits_token = s.own.filled("api_url").is_none() && !has_authorization;
     let app_url = s.url("app_url", "slack_app_url", APP_URL);
     match s.inherited("app_token", if inherits_token { "slack_app_token" } else { "" }) {
-        Some(token) => (app_url, token),
-        None => (s.url("api_url", "slack_api_url", ""), String::new()),
+        Some(token) => {
+            s.own.ignore("api_url", "messages with app_token go to app_url");
+            s.ignore_credentials("the app token replaces it");
+            (app_url, token)
+        }
+        None => {
+            s.own.ignore("app_url", "it needs app_token");
+            (s.url("api_url", "slack_api_url", ""), String::new())
+        }
     }
 }
 
@@ -105,6 +112,9 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
 
     // A link is not an interactive button.
     let is_link = s.own.filled("url").is_some();
+    if is_link {
+        s.own.ignore_all(&["name", "value", "confirm"], "a button with url is only a link");
+    }
     let interactive = |key| s.text(key, "").map(move |text| if is_link { String::new() } else { text });
     setting!(Action {
         r#type: s.text("type", ""),

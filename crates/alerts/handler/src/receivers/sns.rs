@@ -51,6 +51,10 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         .map(|url| url.unwrap_or_default().to_url());
     let account = Account::read(s);
 
+    s.own.ignore("timeout", "requests to AWS have a fixed timeout");
+    s.ignore_credentials("requests to AWS are signed with sigv4");
+    s.ignore_in_http_config(&["http_headers"], "requests to AWS have no custom headers");
+
     let mut connection = s.transport().connection;
     // The certificates in `global` are for the team's own receivers, and would not be valid for AWS.
     if s.own.value("http_config").is_none() {
@@ -80,6 +84,10 @@ impl Account {
             ["region", "access_key", "secret_key", "profile", "role_arn", "external_id"]
                 .map(|key| section.text(key).unwrap_or_default());
         section.ignore("service_name", "the service is always SNS");
+        if arn.is_empty() {
+            section.ignore("external_id", "it needs role_arn");
+        }
+
         let role = (!arn.is_empty()).then_some(Role { arn, external_id });
         let uses_fips = section.flag("use_fips_sts_endpoint").unwrap_or(false);
         Account { settings: aws::Settings { region, access_key, secret_key, profile }, role, uses_fips }

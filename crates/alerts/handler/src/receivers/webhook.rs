@@ -17,6 +17,9 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let alerts_max = alerts_max(s);
     let payload =
         s.own.value("payload").map(|payload| s.structured("payload", payload, |text, _| typed(text)));
+    if payload.is_some() && alerts_max != usize::MAX {
+        s.own.ignore("max_alerts", "the templates of payload get all alerts");
+    }
 
     Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
         let url = url
@@ -39,6 +42,10 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
     let url = s.url("url", "", "");
     let token = s.own.text("alert_source_token").unwrap_or_default();
+    if !token.is_empty() {
+        s.ignore_credentials("alert_source_token replaces it");
+    }
+
     let alerts_max = alerts_max(s);
     Service::new("incidentio", &url, &[&url, &token]).sender(s, move |group| {
         let summary = group.is_plain().then(|| group.summarized());
