@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api_types::{
-    Acknowledgement, Alerts, Event, Events, Explanation, Handler, Handlers, History, LogLevel,
-    NewRoutingTree, NewUser, Recording, Refusals, Reloaded, Replay, Resolution, ServiceTest, ServiceTests,
-    Silence, Silences, TableRows, Task, Template, TestResult, Topic, Topics, UserChange,
+    AcknowledgedAlerts, Acknowledgement, Alerts, Event, Events, Explanation, Handler, Handlers, History,
+    LogLevel, NewRoutingTree, NewUser, Recording, Refusals, Reloaded, Replay, Resolution, ServiceTest,
+    ServiceTests, Silence, Silences, TableRows, Task, Template, TestResult, Topic, Topics, UserChange,
 };
 use reqwest::blocking::Response;
 use reqwest::{Method, StatusCode};
@@ -258,7 +258,7 @@ impl Client {
     }
 
     /// Returns the alerts that were acknowledged.
-    pub fn acknowledge(&self, request: &Acknowledgement) -> Result<Alerts, ClientError> {
+    pub fn acknowledge(&self, request: &Acknowledgement) -> Result<AcknowledgedAlerts, ClientError> {
         decode(self.post(&format!("{BASE}/alerts/acknowledge"), request)?)
     }
 

@@ -1,8 +1,10 @@
 //! `kapacitor ack`: acknowledges alerts.
 
 use super::Command;
+use super::switch::print_warnings;
+use crate::client::decode;
 use crate::session::{Failure, Session};
-use api_types::Acknowledgement;
+use api_types::{Acknowledgement, Alert};
 use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 
 pub(super) const ACK: Command = Command {
@@ -37,9 +39,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let author = author(session, &given);
         let comment = given.text("comment").to_owned();
         let request = Acknowledgement { matchers, author, comment, undo: given.on("undo") };
-        for alert in session.client.acknowledge(&request)?.alerts {
+        let response = session.client.acknowledge(&request)?;
+
+        for alert in decode::<Vec<Alert>>(response.alerts.into())? {
             writeln!(session.out, "{done}: {} {}", alert.level, alert.id)?;
         }
+        print_warnings(session, "ack", &response.warnings)?;
     }
     Ok(())
 }

@@ -77,3 +77,45 @@ fn each_integration_gets_its_own_format() {
     expect("/pagerduty", 1, "/dedup_key", bodies(&receiver, "/pagerduty")[0]["dedup_key"].clone());
     assert_eq!(bodies(&receiver, "/slack").len(), 1, "Slack gets no recoveries by default");
 }
+
+const PAGERS: &str = "
+route: {receiver: all, group_wait: 0s, group_interval: 100ms}
+receivers:
+  - name: all
+    webhook_configs: [{url: 'URL/webhook'}]
+    pagerduty_configs: [{url: 'URL/pagerduty', routing_key: key, send_acknowledged: true}]
+    opsgenie_configs: [{api_url: 'URL/opsgenie/', api_key: key}]
+";
+
+#[test]
+fn ack_names_the_pagers_that_it_does_not_reach() {
+    let site = Site::new();
+    let receiver = Server::start(|_| Response::new(200, &[], "{}"));
+    site.configure(&format!(
+        "[pagerduty2]\nenabled = true\nrouting-key = 'key'\nurl = '{}'\n",
+        receiver.url()
+    ));
+    let server = site.start();
+
+    let script = r#"dbrp "d"."r"
+stream|from()|alert().id('a').crit(lambda: TRUE).topic('t').pagerDuty2()"#;
+    site.save("in/tasks/disk.tick", script);
+    site.save("in/routes/tree.yml", &PAGERS.replace("URL", &receiver.url()));
+    site.save("in/handlers/tree.yaml", "{id: tree, topic: t, kind: route}");
+    site.save("in/handlers/idle.yaml", "{id: idle, topic: t, kind: pagerduty2, match: 'level() == INFO'}");
+    site.kapacitor(&["apply", "-yes", "-f", &site.path("in").display().to_string()]);
+
+    server.write("d", "r", "disk v=1 1\n");
+    let page = || server.request("GET", "/console/alert?topic=t&id=a", "").body;
+    until("four deliveries", || page().matches("Delivered.").count() == 4);
+
+    let ran = site.try_kapacitor(&["ack", "a"]);
+    assert!(ran.success && ran.stdout == "acknowledged: CRITICAL a\n", "{ran:?}");
+    assert_eq!(ran.stderr.lines().count(), 2, "{ran:?}");
+    for pager in ["all (opsgenie)", "pagerduty2 in task disk"] {
+        let warning = format!("{pager} does not get the acknowledgement");
+        assert!(ran.stderr.contains(&warning) && page().contains(&warning), "{warning}: {ran:?}");
+    }
+
+    assert_eq!(site.try_kapacitor(&["ack", "-undo", "a"]).stderr, "");
+}

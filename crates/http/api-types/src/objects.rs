@@ -16,6 +16,11 @@ objects! {
     Error { error: String, message: String, }
     /// The alerts that a request has changed.
     Selected { alerts: Vec<Value>, }
+    AcknowledgedAlerts {
+        alerts: Vec<Value>,
+        /// One for each pager that has one of the alerts, and does not get the acknowledgement.
+        warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
+    }
     Link { rel: String, href: String, }
     /// A database with one of its retention policies.
     #[derive(PartialEq, Eq)]

@@ -28,6 +28,7 @@ pub mod merged_alerts;
 pub mod operations;
 mod origin;
 mod own_stats;
+pub mod pagers;
 pub mod pages;
 mod path;
 mod prefix;

@@ -126,7 +126,7 @@ fn api_routes() -> Vec<Route> {
         api(Method::DELETE, "/kapacitor/v1/replays/{id}", replays::delete, "Delete a replay").done(),
 
         api(Method::GET, "/kapacitor/v1/alerts", alerts::list, "List the alerts of all topics").query("match min-level offset limit").gives::<Alerts>(),
-        api(Method::POST, "/kapacitor/v1/alerts/acknowledge", alerts::acknowledge, "Acknowledge alerts").takes::<Acknowledgement>().gives::<Selected>(),
+        api(Method::POST, "/kapacitor/v1/alerts/acknowledge", alerts::acknowledge, "Acknowledge alerts").takes::<Acknowledgement>().gives::<AcknowledgedAlerts>(),
         api(Method::POST, "/kapacitor/v1/alerts/resolve", alerts::resolve, "Resolve alerts manually").takes::<Resolution>().gives::<Selected>(),
         api(Method::GET, "/kapacitor/v1/alerts/explain", explain::show, "Show what each receiver of an alert last got, and why").query("id").gives::<Explanation>(),
         api(Method::GET, "/kapacitor/v1/alerts/history", history::list, "List the alert history").query("match last start stop offset limit").gives::<History>(),

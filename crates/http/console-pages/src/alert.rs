@@ -34,6 +34,8 @@ pub struct Detail {
     pub annotations: Vec<(String, String)>,
     /// The author, the comment and the time.
     pub acknowledged: Option<(String, String, Time)>,
+    /// About the pagers that an acknowledgement does not reach.
+    pub pager_warnings: Vec<String>,
     pub silences: Vec<Silence>,
     pub receivers: Vec<Receiver>,
     pub history: Vec<Change>,
@@ -78,6 +80,7 @@ pub fn alert(detail: &Detail) -> Markup {
             @if alert.states.contains(&"Inhibited") { p.notice { "Inhibited by another alert." } }
             @if let Some((author, comment, time)) = &detail.acknowledged {
                 p.notice { "Acknowledged" (signed(author, comment)) " · " (moment(*time)) }
+                @for warning in &detail.pager_warnings { p.notice { (shown(warning)) "." } }
             }
             @for silence in &detail.silences {
                 p.notice {

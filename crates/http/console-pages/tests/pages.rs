@@ -122,6 +122,7 @@ fn alert() -> Markup {
         runbook: "javascript:alert(2)".to_owned(),
         annotations: vec![(evil(), format!("https://{EVIL}")), (evil(), "javascript:alert(2)".to_owned())],
         acknowledged: Some((evil(), evil(), 1)),
+        pager_warnings: vec![evil()],
         silences: vec![console_pages::alert::Silence {
             id: evil(),
             author: evil(),

@@ -8,6 +8,7 @@ use alerting::{Alerting, explain};
 use api::Server;
 use api::merged_alerts::MergedAlert;
 use api::operations::ACKNOWLEDGE;
+use api::pagers::acknowledgement_warnings;
 use api::reply::Reply;
 use catalog::Status;
 use console_pages::Place;
@@ -100,6 +101,7 @@ fn detail(firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Detail {
         runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
         annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
         acknowledged: merged.ack().map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
+        pager_warnings: acknowledgement_warnings(&merged).into_iter().collect(),
         silences: merged.silences(now).iter().filter_map(silence).collect(),
         receivers: receivers(&merged, now),
         history: found

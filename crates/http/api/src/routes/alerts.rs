@@ -3,15 +3,16 @@
 use crate::call::{Call, number};
 use crate::json::{pretty_list, rfc3339, strings};
 use crate::merged_alerts::{MergedAlert, Retry, find, matchers};
+use crate::pagers::acknowledgement_warnings;
 use crate::query;
 use crate::reply::Reply;
 use alert_types::Ack;
-use api_types::{Acknowledged, Suppressed};
+use api_types::{Acknowledged, AcknowledgedAlerts, Acknowledgement, Suppressed};
 use bytes::Bytes;
 use catalog::Catalog;
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The length of the list, unless the request gives another.
@@ -204,8 +205,19 @@ fn suppressed<'c, H: ToString>(
 
 /// POST /alerts/acknowledge
 pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
-    let request = call.read().await?;
-    Ok(Reply::object(call.into_actor().acknowledge(request).await?))
+    let request: Acknowledgement = call.read().await?;
+    let server = call.server.clone();
+    let alerts = call.into_actor().acknowledge(request.clone()).await?.alerts;
+    if request.undo {
+        return Ok(Reply::object(AcknowledgedAlerts { alerts, warnings: Vec::new() }));
+    }
+
+    let matchers = matchers(&request.matchers)?;
+    let catalog = server.engine.catalog_in_turn();
+    let found =
+        find(&catalog, Level::Info, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
+    let warnings: BTreeSet<String> = found.iter().flat_map(acknowledgement_warnings).collect();
+    Ok(Reply::object(AcknowledgedAlerts { alerts, warnings: warnings.into_iter().collect() }))
 }
 
 /// POST /alerts/resolve
