@@ -19,6 +19,7 @@ mod tasks;
 mod topics;
 mod tree;
 mod trial;
+mod unlisted;
 
 pub use endings::{Orphan, resolved_state};
 pub use on_call::ACKS_MAX;

@@ -4,6 +4,7 @@
 //! needs. It runs only on the member that owns the receiver, in a [`Planner`], and only its results are replicated.
 
 mod apply;
+pub mod capacity;
 mod displaced;
 mod downtime;
 mod error;

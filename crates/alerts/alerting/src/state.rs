@@ -39,6 +39,7 @@ pub struct Alerting {
     pub marks: Marks,
     pub resets: PendingResets,
     pub deadlines: Deadlines,
+    pub capacity: alert_types::TrackedValue<crate::capacity::Capacity>,
     pub scripts: Scripts,
     pub rejoins: Rejoins,
     /// Set while this isolated member is not known to get all points of its series.

@@ -21,6 +21,11 @@ const MESSAGE_BYTES_MIN: usize = 200;
 /// Approximate memory of an alert without its strings.
 const ALERT_BYTES: usize = 500;
 
+/// Approximate memory of an alert without its [text](Alert::text_bytes) and sample.
+pub(crate) fn fixed_bytes(id: &str) -> usize {
+    ALERT_BYTES + 2 * id.len()
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Topic {
     /// By ID, one for each source. The one that was reported last is at the end.
@@ -165,7 +170,7 @@ impl Topic {
             self.counts[latest.level() as usize] -= 1;
             self.recovered.remove(&(latest.state.time, id.clone()));
             self.text_bytes -= before.iter().map(Alert::text_bytes).sum::<usize>();
-            self.other_bytes -= before.len() * (ALERT_BYTES + 2 * id.len());
+            self.other_bytes -= before.len() * fixed_bytes(id);
         }
 
         if let Some(alerts) = self.alerts.get(id)
@@ -176,7 +181,7 @@ impl Topic {
                 self.recovered.insert((latest.state.time, id.clone()));
             }
             self.text_bytes += alerts.iter().map(Alert::text_bytes).sum::<usize>();
-            self.other_bytes += alerts.len() * (ALERT_BYTES + 2 * id.len());
+            self.other_bytes += alerts.len() * fixed_bytes(id);
         }
 
         debug_assert_eq!(

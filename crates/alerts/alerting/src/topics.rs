@@ -1,7 +1,9 @@
 //! All topics, and which parts of them must be stored again.
 
+use crate::capacity::Account;
 use crate::indexed::ChangedKeys;
 use crate::record::Source;
+use crate::topic::fixed_bytes;
 use crate::{Alert, AlertKey, Topic};
 use alert_types::{EventKey, Handler};
 use model::{Level, Name};
@@ -18,6 +20,9 @@ pub struct Topics {
     topics: BTreeMap<Name, Topic>,
     /// By task and topic.
     tallies: BTreeMap<(Name, Name), Tally>,
+    bytes: usize,
+    firing_bytes: u64,
+    firing_bytes_by_account: BTreeMap<Account, u64>,
     acks: usize,
     sample_bytes: u64,
     pub changed_definitions: BTreeSet<Name>,
@@ -92,6 +97,13 @@ impl Topics {
         from.take_while(|((owner, _), _)| **owner == *task).any(|(_, tally)| tally.firing > 0)
     }
 
+    /// The topics in which a task has alerts.
+    pub fn of_task(&self, task: &str) -> impl Iterator<Item = (&Name, &Topic)> {
+        let from = self.tallies.range((Name::from(task), Name::default())..);
+        let own = from.take_while(move |((owner, _), _)| **owner == *task);
+        own.filter_map(|((_, topic), _)| self.topics.get_key_value(topic))
+    }
+
     /// Each task with each topic in which it has firing alerts, sorted by task.
     pub fn firing_tasks(&self) -> impl Iterator<Item = &(Name, Name)> {
         self.tallies.iter().filter(|(_, tally)| tally.firing > 0).map(|(key, _)| key)
@@ -103,7 +115,15 @@ impl Topics {
 
     /// Approximate memory of all alerts, without their samples.
     pub fn bytes(&self) -> usize {
-        self.topics.values().map(Topic::bytes).sum()
+        self.bytes
+    }
+
+    pub(crate) fn firing_bytes(&self) -> u64 {
+        self.firing_bytes
+    }
+
+    pub(crate) fn firing_bytes_of(&self, account: &Account) -> u64 {
+        self.firing_bytes_by_account.get(account).copied().unwrap_or(0)
     }
 
     pub fn sample_bytes(&self) -> u64 {
@@ -152,12 +172,14 @@ impl Topics {
             alert.source = tally.source.clone();
             tally.alerts += 1;
             tally.firing += usize::from(alert.is_firing());
+            self.charge(id, alert);
             self.sample_bytes += alert.sample_bytes();
             self.acks += usize::from(alert.ack.is_some());
         }
 
         let before = self.entry(name).replace(id, alerts);
         for alert in &before {
+            self.release(id, alert);
             self.sample_bytes -= alert.sample_bytes();
             self.acks -= usize::from(alert.ack.is_some());
             if let Entry::Occupied(mut tally) = self.tallies.entry((alert.source.task.clone(), name.clone()))
@@ -172,6 +194,29 @@ impl Topics {
 
         self.changed_alerts.insert((name.clone(), id.clone()));
         before
+    }
+
+    fn charge(&mut self, id: &str, alert: &Alert) {
+        let bytes = fixed_bytes(id) + alert.text_bytes();
+        self.bytes += bytes;
+        if alert.is_firing() {
+            self.firing_bytes += bytes as u64;
+            *self.firing_bytes_by_account.entry(Account::of(&alert.source)).or_default() += bytes as u64;
+        }
+    }
+
+    fn release(&mut self, id: &str, alert: &Alert) {
+        let bytes = fixed_bytes(id) + alert.text_bytes();
+        self.bytes -= bytes;
+        if alert.is_firing()
+            && let Entry::Occupied(mut used) = self.firing_bytes_by_account.entry(Account::of(&alert.source))
+        {
+            self.firing_bytes -= bytes as u64;
+            *used.get_mut() -= bytes as u64;
+            if *used.get() == 0 {
+                used.remove();
+            }
+        }
     }
 
     /// The topic must have no alerts.

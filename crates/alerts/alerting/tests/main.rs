@@ -2,6 +2,7 @@
 
 mod alerts;
 mod common;
+mod floods;
 mod overtaking;
 mod reconciler;
 mod routes;

@@ -4,6 +4,7 @@ use crate::counters::{Counters, Key, MemberCounts};
 use crate::finding::{Finding, FindingKind, REPORTER_TAG};
 use crate::transitions::FiringAlerts;
 use catalog::Catalog;
+use catalog::capacity::Account;
 use engine::Engine;
 use engine::status::problems::format::list;
 use engine::status::{Problem, Severity, Subject};
@@ -84,6 +85,22 @@ pub async fn tasks(engine: &Engine) -> Vec<Finding> {
         Some(Finding::new(FindingKind::TaskFailing, &[("task", id)], Level::Critical, &message, &advice))
     });
     failing.collect()
+}
+
+/// Sources that exceed their share of the memory for alerts.
+pub fn floods(catalog: &Catalog) -> Vec<Finding> {
+    let finding = |account: &Account| {
+        let subject = match account {
+            Account::Task(task) => ("task", &**task),
+            Account::Topic(topic) => ("source_topic", &**topic),
+        };
+        let message = format!(
+            "{account} has too many firing alerts: new ones reach handlers, but are not listed or routed"
+        );
+        let advice = "remove tags with many values from the rule's alerts, resolve those that cannot recover, or add memory";
+        Finding::new(FindingKind::AlertsUnlisted, &[subject], Level::Critical, &message, advice)
+    };
+    catalog.alerting().floods().map(finding).collect()
 }
 
 /// Handlers whose deliveries are being retried, or were dropped within `window`.
@@ -266,6 +283,33 @@ mod tests {
         let slack = ServiceView { name: "slack".to_owned(), ..ServiceView::default() };
         let alerts = alerts_after(|status| status.members[1].unusable_services.push(slack));
         assert_eq!(alerts, ["service-unusable:service=slack Critical"]);
+    }
+
+    #[test]
+    fn a_flood_is_named_until_it_has_capacity() {
+        let report = |id: u32| {
+            let state = model::EventState {
+                id: id.to_string(),
+                message: String::new(),
+                details: String::new(),
+                time: 0,
+                duration: 0,
+                level: Level::Critical,
+            };
+            let event = catalog::received::event(state, Level::Ok, model::TagSet::empty(), Vec::new());
+            (std::sync::Arc::new(event), i64::MAX)
+        };
+        let alerts = (0..300).map(report).collect();
+        let flood = catalog::Command::ReceiveAlerts { alerts, now: 0, limits: Default::default() };
+        let limit = |bytes_max| catalog::Command::LimitAlerts { member: 1, bytes_max };
+
+        let mut catalog = Catalog::new();
+        catalog.apply(1, &limit(100_000)).unwrap();
+        catalog.apply(2, &flood).unwrap();
+        assert_eq!(floods(&catalog)[0].id, "alerts-unlisted:source_topic=alertmanager");
+
+        catalog.apply(3, &limit(200_000)).unwrap();
+        assert!(floods(&catalog).is_empty());
     }
 
     #[test]

@@ -26,10 +26,11 @@ pub enum FindingKind {
     GroupStopped,
     RedundancyReduced,
     ServiceUnusable,
+    AlertsUnlisted,
 }
 
 impl FindingKind {
-    const ALL: [FindingKind; 13] = [
+    const ALL: [FindingKind; 14] = [
         FindingKind::ReceiverUnreachable,
         FindingKind::ReplicaFailing,
         FindingKind::MemberDown,
@@ -43,6 +44,7 @@ impl FindingKind {
         FindingKind::GroupStopped,
         FindingKind::RedundancyReduced,
         FindingKind::ServiceUnusable,
+        FindingKind::AlertsUnlisted,
     ];
 
     fn name(self) -> &'static str {
@@ -60,6 +62,7 @@ impl FindingKind {
             FindingKind::GroupStopped => "group-stopped",
             FindingKind::RedundancyReduced => "redundancy-reduced",
             FindingKind::ServiceUnusable => "service-unusable",
+            FindingKind::AlertsUnlisted => "alerts-unlisted",
         }
     }
 

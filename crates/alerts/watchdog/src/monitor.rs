@@ -118,6 +118,7 @@ impl Monitor {
 
         let ClusterCounters { dropped_deliveries, received_points } = self.cluster.get_or_insert_default();
         findings.extend(checks::receivers(&engine.catalog(), dropped_deliveries, window, now));
+        findings.extend(checks::floods(&engine.catalog()));
         findings.extend(checks::cluster(&engine.cluster_status().await.problems));
         findings.extend(checks::tasks(engine).await);
         findings.extend(checks::subscriptions(engine, received_points, &view.firing, window, now).await);

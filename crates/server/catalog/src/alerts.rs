@@ -9,6 +9,7 @@ use alerting::scripts::DELETED;
 use alerting::{Alerting, ApplyContext, Changes, Decision, Disposition, Order, QueueChanges, Topic, Trial};
 use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 fn context(now: &Time, limits: &OutboxLimits) -> ApplyContext {
@@ -84,6 +85,12 @@ impl Catalog {
             Command::EndTrial { shown, now } => state.end_trial(shown, *now),
             Command::RenewReceived { deadlines } => state.deadlines.postpone(deadlines),
             Command::ForgetAlerts { bytes_max } => state.forget_alerts(*bytes_max),
+            Command::LimitAlerts { member, bytes_max } => {
+                let limits = self.alert_limits_with(*member, *bytes_max);
+                self.alerting.limit_alerts(limits);
+            }
+            Command::RelistAlerts { events, revision, now } => state.relist(events, *revision, *now),
+            Command::EndOverflow { account, revision } => state.end_overflow(account, *revision),
             Command::DefineHandler { topic, handler } => state.define_handler(topic, handler)?,
             Command::SetRoutes { json, .. } => state.set_routes(json.as_deref()),
 
@@ -124,6 +131,14 @@ impl Catalog {
             _ => return Err(Rejection::Retired),
         }
         Ok(Outcome::Done)
+    }
+
+    /// The members' memory for alerts after a [`Command::LimitAlerts`]. Removed members no longer count.
+    pub fn alert_limits_with(&self, member: MemberId, bytes_max: u64) -> BTreeMap<MemberId, u64> {
+        let mut limits = self.alerting.capacity.limits.clone();
+        limits.retain(|id, _| self.member(*id).is_some());
+        limits.insert(member, bytes_max);
+        limits
     }
 
     /// The events of lost entries count as replays, and leave the marks as they are.

@@ -539,6 +539,24 @@ pub enum Command {
     UnacknowledgeSelected {
         alerts: Vec<SelectedAlert>,
     },
+    /// Sets a member's memory for alerts, and evicts the recovered alerts that exceed the smallest limit. Replaces
+    /// [`Command::ForgetAlerts`] from cluster version 5.
+    LimitAlerts {
+        member: MemberId,
+        bytes_max: u64,
+    },
+    /// Lists firing alerts for which there was no capacity. Needs cluster version 5.
+    RelistAlerts {
+        events: Vec<Event>,
+        /// The last command that the proposer had applied before it read its shards.
+        revision: u64,
+        now: Time,
+    },
+    /// Ends the search for unlisted alerts, unless one has changed after `revision`. Needs cluster version 5.
+    EndOverflow {
+        account: alerting::capacity::Account,
+        revision: u64,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -611,6 +629,8 @@ impl Command {
                     | MergeReports { .. }
                     | MergeIsolation { .. }
                     | AdoptAlerts { .. }
+                    | LimitAlerts { .. }
+                    | RelistAlerts { .. }
                     | RecordPlans { .. }
             )
     }

@@ -98,6 +98,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Terms(_) => value::<crate::terms::TermStarts>,
         Key::Trial => value::<alerting::Trial>,
+        Key::Capacity => value::<alerting::capacity::Capacity>,
         Key::Locality => value::<bool>,
         Key::History(_) => value::<crate::load::history::Block>,
         Key::Stalled => value::<BTreeSet<u64>>,

@@ -126,6 +126,8 @@ pub enum Key {
     Trial,
     /// Where the latest terms of a shard began. From cluster version 5 on.
     Terms(u32),
+    /// The limits of alerts, and the sources that have exceeded them. From cluster version 5 on.
+    Capacity,
 }
 
 impl Key {
@@ -183,6 +185,7 @@ impl Key {
             Key::Locality => out.push(b'@'),
             Key::Terms(shard) => put_shard(&mut out, b'^', *shard),
             Key::Trial => out.push(b'!'),
+            Key::Capacity => out.push(b'%'),
             Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
             Key::Table(name) => put(&mut out, b'1', &[name]),
@@ -312,6 +315,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'D' => Key::Stalled,
         b'@' => Key::Locality,
         b'!' => Key::Trial,
+        b'%' => Key::Capacity,
         b'#' => Key::History(u64::from_be_bytes(take(&mut rest)?)),
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
@@ -412,6 +416,7 @@ mod tests {
             Key::Stalled,
             Key::Locality,
             Key::Trial,
+            Key::Capacity,
             Key::Ahead(7),
             Key::Terms(7),
             Key::Routes,

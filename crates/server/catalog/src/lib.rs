@@ -33,7 +33,7 @@ pub mod vars;
 pub mod version;
 
 pub use alerting::outbox::{DroppedDelivery, LaneState, OutboxLimits};
-pub use alerting::{QueueChanges, received, rejoin, resets, resolved_state};
+pub use alerting::{QueueChanges, capacity, received, rejoin, resets, resolved_state};
 pub use catalog::{Catalog, Outcome};
 pub use command::{Command, TaskPatch};
 pub use config_overrides::ConfigOverrides;

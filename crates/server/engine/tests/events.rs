@@ -10,6 +10,7 @@ use std::time::Duration;
 use test_engine::op::Op;
 use test_engine::sink::{SILENT, Sink};
 use test_engine::{LIMIT, Member, lines, until};
+use test_support::until_async;
 
 /// Every point above 10 is an event.
 fn alert(rest: &str) -> String {
@@ -137,32 +138,35 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
+async fn a_flood_evicts_no_incident_and_is_listed_once_there_is_capacity() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 20)).await;
-    member.define("t", &alert(&format!(".topic('named'){}", log_to(&file)))).await;
+    member.define("quiet", &alert(".topic('named')").replace("'m'", "'other'")).await;
+    member.define("t", &alert(&format!(".stateChangesOnly().topic('named'){}", log_to(&file)))).await;
+    let level = |id: &str| member.engine.catalog().alerting().topics.level("named", id);
+    let flood = |value: u32, time: u32| -> String {
+        (0..2000).map(|host| format!("m,host=h{host} v={value} {time}\n")).collect()
+    };
 
-    let points: String = (0..5000).map(|at| format!("m,host=h{at} v=11 {at}\n")).collect();
-    member.write(&points).await;
-    member.delivered().await;
-    until("the topics to be small", || member.engine.catalog().alerting().topics.bytes() <= 1 << 20).await;
-
-    {
-        let catalog = member.engine.catalog();
-        let is_known = |id| catalog.topic("named").is_some_and(|topic| topic.event(id).is_some());
-        assert!(is_known("h4999") && !is_known("h0"));
+    for points in ["other,host=old v=11 1\n", &flood(11, 2), "other,host=new v=11 3\nm,host=late v=11 3\n"] {
+        member.write(points).await;
+        member.delivered().await;
     }
+    assert_eq!(["old", "new", "late"].map(level), [Level::Critical, Level::Critical, Level::Ok]);
+    assert!(member.engine.catalog().alerting().topics.bytes() <= 1 << 20);
 
-    member.write("m,host=h0 v=1 5000\n").await;
+    member.write(&flood(1, 4)).await;
     member.delivered().await;
-    let notified = lines(&file);
-    assert!(
-        notified.len() == 5001 && notified[5000].contains("OK"),
-        "its recovery is still sent: {:?}",
-        notified.last()
-    );
+    until_async("the alert to be listed", async || {
+        member.write("m,host=late v=11 5\n").await;
+        level("late") == Level::Critical
+    })
+    .await;
+
+    member.delivered().await;
+    assert_eq!(lines(&file).len(), 4001, "the handler gets each change once");
     member.stop().await;
 }
 

@@ -1,8 +1,11 @@
 //! Commits shard output: the events of each task in order, and each checkpoint after the events that precede it. Proposals are retried until
 //! committed; duplicates count once.
 
+mod capacity;
 mod queue;
 mod refreshes;
+
+pub use capacity::bound_alerts;
 
 use crate::batches::command_parts;
 use crate::commits::count_inhibited;
@@ -16,14 +19,10 @@ use limits::Failure;
 use model::{Event, EventState, Purpose};
 use queue::{Follower, Queue, RunEvent};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// Capacity of the queue from the shards, which block when the catalog falls behind.
 pub const MESSAGES_MAX: usize = 1024;
-
-/// Minimum interval between checks of the topics' memory use.
-const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Publishes until all senders are dropped. Sequential, because an event counts as a duplicate after a later one of its task.
 pub async fn publish(
@@ -78,6 +77,7 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     }
 
     for events in command_parts(events, |queued| &queued.event) {
+        capacity::enforce_limit(host, membership, events.len()).await;
         let command = command(host, membership, order, &events);
         let applied = retry_until_applied(membership, command, "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
@@ -162,27 +162,6 @@ pub async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
         match next.map(|due| crate::timers::sleep_before(due, notifier.clock.wall())) {
             Some(sleep) => drop(tokio::time::timeout(sleep, notifier.due.notified()).await),
             None => notifier.due.notified().await,
-        }
-    }
-}
-
-/// Evicts the oldest alerts when the topics exceed their memory share. In a cluster, the non-witness member with the least
-/// memory sets the limit.
-pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    let max = host.options.memory.max(limits::Share::Alerts);
-    let mut applied = host.replicated.applied.subscribe();
-    applied.mark_changed();
-    while applied.changed().await.is_ok() {
-        limits::pulse(ALERTS_CHECK_INTERVAL).await;
-        let bytes = host.catalog().alerting().topics.bytes() as u64;
-        if bytes > max {
-            tracing::warn!(
-                bytes,
-                max,
-                "the topics have more alerts than there is memory for; the oldest are evicted"
-            );
-            let command = Command::ForgetAlerts { bytes_max: max - max / 8 };
-            retry_until_applied(&*membership, command, "what topics may remember").await;
         }
     }
 }

@@ -21,6 +21,7 @@ use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
 use needs::Need;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -359,9 +360,20 @@ pub trait Node: Send + Sync + 'static {
     }
 }
 
+/// The IDs of a task's alerts that have a record, by topic.
+pub type ListedIds = BTreeMap<Name, BTreeSet<Name>>;
+
+#[derive(Clone, Copy)]
+pub enum WantedAlerts<'a> {
+    /// Those with these IDs, for reminders.
+    Reminded(&'a BTreeSet<String>),
+    /// Those without a record. `left` counts down how many more are wanted.
+    Unlisted { listed: &'a ListedIds, left: &'a Cell<usize> },
+}
+
 /// The input of [`Node::latest`].
 pub struct LatestRequest<'a> {
-    pub ids: &'a BTreeSet<String>,
+    pub wanted: WantedAlerts<'a>,
     pub task: &'a Name,
     pub node: &'a Name,
     /// The groups of the node's input.

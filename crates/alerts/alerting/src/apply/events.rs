@@ -1,6 +1,7 @@
 //! Applies events to their topics, and to those that handlers pass them on to.
 
 use super::admission::{Step, refusal};
+use super::unlisted::Allocation;
 use super::{ApplyContext, Decision, Disposition, QueueChanges, TopicDecision, Verdict};
 use crate::hold::INHIBITOR_GRACE;
 use crate::log::digest;
@@ -22,6 +23,7 @@ struct Publication<'a> {
     event: &'a Event,
     /// What the topics' records share.
     alert: Alert,
+    allocation: Allocation,
     /// Each topic gets the event once, whatever paths lead there, so it cannot circulate.
     reached: Vec<Name>,
     deliveries: Vec<AdmittedDelivery>,
@@ -142,7 +144,9 @@ impl Alerting {
             }
         };
 
-        let mut publication = Publication { event, alert, reached: Vec::new(), deliveries: Vec::new() };
+        let allocation = self.allocate(event, &alert);
+        let mut publication =
+            Publication { event, alert, allocation, reached: Vec::new(), deliveries: Vec::new() };
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, reason, &topics);
         self.enqueue(event, publication.deliveries);
@@ -219,7 +223,13 @@ impl Alerting {
             alert.continue_incident(ended);
         }
 
-        let step = self.step(&topic, id, event, &alert);
+        // A firing record gets every event of its source, whatever the other topics have.
+        let firing = self.topics.with_id(&topic, id).iter().filter(|known| known.is_firing());
+        let replaces_firing = firing.count() > alerts.len();
+        let allocation = if replaces_firing { Allocation::default() } else { publication.allocation };
+
+        let mut step = self.step(&topic, id, event, &alert);
+        step.before = allocation.unlisted_level.unwrap_or(step.before);
         let verdicts = self.offer_to_handlers(publication, &step, &mut alert);
 
         let is_routed =
@@ -237,9 +247,13 @@ impl Alerting {
             self.follow_acknowledgement(&topic, &mut alert);
         }
 
-        self.topics.bound(&topic, &mut alert);
-        alerts.push(alert);
-        self.set_alerts(&topic, id, alerts);
+        if allocation.is_refused {
+            self.leave_unlisted(&step, &alert);
+        } else {
+            self.topics.bound(&topic, &mut alert);
+            alerts.push(alert);
+            self.set_alerts(&topic, id, alerts);
+        }
 
         let Step { before, hold, .. } = step;
         TopicDecision { topic, level_before: before, hold, handlers: verdicts }

@@ -51,7 +51,10 @@ impl Alerting {
         let mut published = QueueChanges::default();
         for (id, (event, until)) in current {
             let level = event.state.level;
-            if level != self.topics.level(RECEIVED, id) {
+            let is_unlisted = self.is_unlisted_received(id);
+            if is_unlisted && level != Level::Ok {
+                self.list_if_possible(event);
+            } else if is_unlisted || level != self.topics.level(RECEIVED, id) {
                 published.append(self.publish_own(Event::clone(event), context, |_| ()));
             } else if let Some(known) = self.topics.latest(RECEIVED, id).filter(|known| known.is_firing()) {
                 let renewed = renewed(known, event);
@@ -83,6 +86,10 @@ impl Alerting {
     pub fn expire_received(&mut self, context: ApplyContext) -> QueueChanges {
         let mut published = QueueChanges::default();
         for (deadline, id) in self.deadlines.due(context.now).take(EXPIRED_MAX).cloned().collect::<Vec<_>>() {
+            if let Some(event) = self.unlisted_expiry(&id, deadline) {
+                published.append(self.publish_own(event, context, |ended| ended.origin = Origin::Ended));
+            }
+
             self.deadlines.set(&id, None);
             let Some(alert) = self.topics.latest(RECEIVED, &id).filter(|alert| alert.is_firing()) else {
                 continue;

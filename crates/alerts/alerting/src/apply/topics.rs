@@ -58,8 +58,30 @@ impl Alerting {
         }
     }
 
-    /// Evicts the oldest alerts of the largest topics, recovered ones first. Tasks still report the recoveries to handlers.
+    /// Evicts the oldest recovered alerts of the topics that have the most.
+    pub(super) fn evict_recovered(&mut self) {
+        while self.has_excess_recovered() {
+            let Some((name, topic)) = self.topics.iter().max_by_key(|(_, topic)| topic.recovered().len())
+            else {
+                break;
+            };
+            let oldest: Vec<_> =
+                topic.recovered().take(topic.recovered().len().div_ceil(10)).cloned().collect();
+
+            let name = name.clone();
+            for id in oldest {
+                self.forget(&name, &id);
+            }
+        }
+    }
+
+    /// The limit of cluster version 4: evicts the oldest alerts of the largest topics, recovered ones first.
     pub fn forget_alerts(&mut self, bytes_max: u64) {
+        // It was proposed just before the version rose.
+        if self.has_version_5 {
+            return;
+        }
+
         let mut evicted = BTreeSet::new();
         while self.topics.bytes() as u64 > bytes_max {
             let Some((name, topic)) = self.topics.iter().max_by_key(|(_, topic)| topic.bytes()) else {

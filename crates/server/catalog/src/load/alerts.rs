@@ -6,6 +6,7 @@ use crate::{Error, codec};
 use alert_types::notification::Urgency;
 use alert_types::silence::Zone;
 use alert_types::{InhibitorSource, SilenceSpec};
+use alerting::capacity::Capacity;
 use alerting::log::GroupKey;
 use alerting::outbox::Row;
 use alerting::subscription::{Tree, compile_routes};
@@ -63,6 +64,7 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     }
 
     keys.extend(state.trial.take_changed().then_some(Key::Trial));
+    keys.extend(state.capacity.take_changed().then_some(Key::Capacity));
     keys
 }
 
@@ -71,6 +73,7 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let mut keys =
         vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork, Key::Trial];
+    keys.push(Key::Capacity);
     for (name, topic) in topics.iter() {
         keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
         keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
@@ -109,6 +112,7 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
 
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
+        Key::Capacity => (*state.capacity != Capacity::default()).then(|| codec::encode(&*state.capacity)),
         Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
         Key::Tree => {
             let tree =
@@ -157,6 +161,7 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
+        Key::Capacity => *state.capacity.edit() = decode("the limits of alerts", value)?,
         Key::Trial => *state.trial.edit() = decode("the trial", value)?,
         Key::Tree => {
             let (tree, urgency): (Option<(String, bool)>, _) = decode("the routing tree", value)?;

@@ -1,8 +1,9 @@
 //! Queries a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
 
 use super::{RunningTask, Shard};
-use crate::node::{ExpiringAlert, LatestRequest, LiveRequest, LiveSearch};
+use crate::node::{ExpiringAlert, LatestRequest, ListedIds, LiveRequest, LiveSearch, WantedAlerts};
 use model::{Event, Name};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Alert IDs by task.
@@ -50,18 +51,27 @@ impl Shard {
 
     /// See [`crate::node::Node::latest`].
     pub fn latest(&self, alerts: &AlertIds) -> Vec<Event> {
+        alerts.iter().flat_map(|(task, ids)| self.latest_of(task, WantedAlerts::Reminded(ids))).collect()
+    }
+
+    /// Like [`Self::latest`], for at most `max` alerts of a task that have no record.
+    pub fn unlisted(&self, task: &Name, listed: &ListedIds, max: usize) -> Vec<Event> {
+        let left = Cell::new(max);
+        self.latest_of(task, WantedAlerts::Unlisted { listed, left: &left })
+    }
+
+    fn latest_of(&self, id: &Name, wanted: WantedAlerts<'_>) -> Vec<Event> {
+        let Some(at) = self.position(id) else { return Vec::new() };
+        let RunningTask { task, states, spaces, .. } = &self.tasks[at];
+        let zone = task.zone.as_ref().unwrap_or(&self.zone);
+
         let mut events = Vec::new();
-        for (id, ids) in alerts {
-            let Some(at) = self.position(id) else { continue };
-            let RunningTask { task, states, spaces, .. } = &self.tasks[at];
-            let zone = task.zone.as_ref().unwrap_or(&self.zone);
-            for (at, node) in task.names.iter().enumerate() {
-                let (Some(operator), Some(Some(states))) = (&task.operators[at], states.get(at)) else {
-                    continue;
-                };
-                let request = LatestRequest { ids, task: id, node, groups: &self.spaces[spaces[at].0], zone };
-                events.extend(operator.node.latest(&**states, &request));
-            }
+        for (at, node) in task.names.iter().enumerate() {
+            let (Some(operator), Some(Some(states))) = (&task.operators[at], states.get(at)) else {
+                continue;
+            };
+            let request = LatestRequest { wanted, task: id, node, groups: &self.spaces[spaces[at].0], zone };
+            events.extend(operator.node.latest(&**states, &request));
         }
         events
     }

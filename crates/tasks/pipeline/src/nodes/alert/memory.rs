@@ -4,7 +4,7 @@ use super::conflict::Conflict;
 use super::delays::Clocks;
 use super::departed::{EndedGroups, Legacy};
 use super::levels::SLOTS;
-use super::suppressed::SuppressedPoint;
+use super::suppressed::{Search, SuppressedPoint};
 use super::timeline::{SeriesTiming, Timeline};
 use super::warm_up::WarmUp;
 use crate::state::{AnyStates, States, Trailer};
@@ -41,6 +41,8 @@ pub(super) struct Memory {
     pub departed: Option<Box<EndedGroups>>,
     #[serde(skip)]
     pub suppressed: Option<Box<SuppressedPoint>>,
+    #[serde(skip)]
+    pub search: std::cell::Cell<Search>,
     /// The period in which this isolated member has last reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub confirmed_in: u32,

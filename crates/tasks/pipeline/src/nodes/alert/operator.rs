@@ -16,7 +16,7 @@ use super::gaps::GapLog;
 use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
-use super::suppressed::{Observation, SuppressedPoint};
+use super::suppressed::{Observation, Search, SuppressedPoint};
 use super::templates::{Subject, Templates};
 use super::timeline::series_key;
 use super::warm_up::WarmUp;
@@ -555,10 +555,17 @@ impl Operator {
 
         let is_suppressed = level != Level::Ok && transition.is_none();
         let memory = states.get(group);
+        if transition.is_some() {
+            memory.search.set(Search::Unvisited);
+        }
+
         let before = memory.suppressed.take();
         if is_suppressed {
             if self.state_changes_only.is_some() && !self.topics.is_empty() {
                 memory.suppressed = SuppressedPoint::keep(cx, before, point);
+                if memory.suppressed.is_none() && memory.search.get() == Search::NeedsPoint {
+                    memory.suppressed = Some(SuppressedPoint::unreserved(point));
+                }
             }
             self.confirm_in_isolation(cx, memory, group, point);
         }

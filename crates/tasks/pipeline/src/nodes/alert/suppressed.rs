@@ -1,5 +1,5 @@
 //! The latest point or batch of a firing group, if it made no event. Reminders take their values from it. It is not state: it
-//! is never saved, no event depends on it, and it uses the memory for traces.
+//! is never saved, no event depends on it, and it uses the memory for traces unless a [`Search`] needs it.
 
 use crate::budget::Reservation;
 use crate::edge::Batch;
@@ -20,7 +20,17 @@ pub(super) struct SuppressedPoint {
     pub id: OnceCell<Option<String>>,
     /// Its rows have tags instead of series numbers, which the shard may reuse.
     batch: Option<Box<Batch>>,
-    memory: Reservation,
+    memory: Option<Reservation>,
+}
+
+/// What the search for unlisted alerts knows of a firing group.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) enum Search {
+    #[default]
+    Unvisited,
+    /// Its next point is kept even if the memory for traces is full, as it usually is after a flood.
+    NeedsPoint,
+    Listed,
 }
 
 /// The point that decides the level of a group.
@@ -38,14 +48,22 @@ impl SuppressedPoint {
     /// Reuses the buffers of the point `before`. Returns `None` if there is no memory.
     pub fn keep(cx: &Cx<'_>, before: Option<Box<Self>>, point: Observation<'_>) -> Option<Box<Self>> {
         let Observation { name, tags, time, rows, row, batch } = point;
-        let mut kept = before.or_else(|| {
+        let mut kept = before.filter(|kept| kept.memory.is_some()).or_else(|| {
             let memory =
                 Reservation::new(cx.budget.filter(|budget| budget.has_trace_capacity(true))?.clone());
             let name = name.clone();
             let tags = tags.clone();
             let fields = Vec::new();
             let id = OnceCell::new();
-            Some(Box::new(SuppressedPoint { name, tags, time, fields, id, batch: None, memory }))
+            Some(Box::new(SuppressedPoint {
+                name,
+                tags,
+                time,
+                fields,
+                id,
+                batch: None,
+                memory: Some(memory),
+            }))
         })?;
 
         if kept.name != *name || kept.tags != *tags {
@@ -63,7 +81,7 @@ impl SuppressedPoint {
         let point_bytes = size_of_val(&*kept.fields) + string_lengths.sum::<usize>();
 
         let points = 1 + batch.map_or(0, |batch| batch.rows.len());
-        if !kept.memory.resize(size_of::<SuppressedPoint>() + points * point_bytes) {
+        if !kept.memory.as_mut()?.resize(size_of::<SuppressedPoint>() + points * point_bytes) {
             return None;
         }
 
@@ -74,6 +92,19 @@ impl SuppressedPoint {
             batch
         });
         Some(kept)
+    }
+
+    /// Keeps a point without its batch, outside of the memory for traces.
+    pub fn unreserved(point: Observation<'_>) -> Box<Self> {
+        Box::new(SuppressedPoint {
+            name: point.name.clone(),
+            tags: point.tags.clone(),
+            time: point.time,
+            fields: point.rows.values(point.row).map(|(name, value)| (name.clone(), value)).collect(),
+            id: OnceCell::new(),
+            batch: None,
+            memory: None,
+        })
     }
 
     /// The data of its event.

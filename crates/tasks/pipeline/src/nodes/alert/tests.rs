@@ -373,6 +373,23 @@ fn long_ids_get_a_hash() {
 }
 
 #[test]
+fn unlisted_alerts_are_found_without_memory_for_traces() {
+    let script = "stream|from().groupBy('h')|alert().crit(lambda: \"v\" > 80).topic('t').stateChangesOnly()";
+    let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
+    shard.start(task(script), Arc::from(&b""[..]), RestoredLevels::default());
+    let listed = crate::node::ListedIds::from([("t".into(), ["m:h=1".into()].into())]);
+
+    let mut known = Vec::new();
+    let mut effects = Effects::default();
+    shard.apply(0, entry(&[(1, Some(99), 1), (2, Some(99), 1)], &mut known), &mut effects);
+    assert_eq!(shard.unlisted(&"T".into(), &listed, 10), []);
+
+    shard.apply(1, entry(&[(1, Some(99), 2), (2, Some(99), 2)], &mut known), &mut Effects::default());
+    let found = shard.unlisted(&"T".into(), &listed, 10);
+    assert_eq!(Vec::from_iter(found.iter().map(|event| &event.state)), [&effects.events[1].state]);
+}
+
+#[test]
 fn the_latest_values_are_those_of_the_suppressed_event() {
     for above in ["", "|window().periodCount(2).everyCount(1)"] {
         let script = format!(

@@ -2,9 +2,9 @@
 
 use super::Operator;
 use super::events::annotate;
-use crate::node::{Cx, LatestRequest};
+use crate::node::{Cx, LatestRequest, WantedAlerts};
 use crate::nodes::alert::memory::Memory;
-use crate::nodes::alert::suppressed::Observation;
+use crate::nodes::alert::suppressed::{Observation, Search};
 use crate::nodes::alert::templates::{EventValues, Subject};
 use model::{Event, EventState, Name, Purpose, Time};
 
@@ -41,6 +41,19 @@ impl Operator {
         memory: &Memory,
         request: &LatestRequest<'_>,
     ) -> Option<Event> {
+        if let WantedAlerts::Unlisted { left, .. } = request.wanted {
+            // An alert that flapping has kept from the topics would never report its recovery.
+            let is_reported = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
+            if !is_reported || self.state_changes_only.is_none() || left.get() == 0 {
+                return None;
+            }
+
+            if memory.suppressed.is_none() && memory.search.get() == Search::Unvisited {
+                memory.search.set(Search::NeedsPoint);
+                left.set(left.get() - 1);
+            }
+        }
+
         let point = memory.suppressed.as_ref()?;
         let group = || request.groups.get(group).id();
         let subject = Subject { name: &point.name, task: request.task, group: "", tags: &point.tags };
@@ -48,14 +61,27 @@ impl Operator {
         let scratch = &mut String::new();
         let id =
             point.id.get_or_init(|| self.templates.id(Subject { group: &group(), ..subject }, scratch).ok());
-        let id = request.ids.get(id.as_ref()?)?.clone();
+        let id = id.as_deref()?;
+        let time = match request.wanted {
+            WantedAlerts::Reminded(ids) => ids.contains(id).then_some(point.time)?,
+            WantedAlerts::Unlisted { listed, left } => {
+                if self.topics.iter().filter_map(|topic| listed.get(topic)).any(|ids| ids.contains(id)) {
+                    memory.search.set(Search::Listed);
+                    return None;
+                }
+
+                left.set(left.get() - 1);
+                // A manual resolve finds the group by the time of its last event.
+                memory.last().unwrap_or(point.time)
+            }
+        };
+        let id = id.to_owned();
 
         let group = group();
         let subject = Subject { group: &group, ..subject };
 
         let level = memory.level;
-        let time = point.time;
-        let duration = memory.duration(point.time);
+        let duration = memory.duration(time);
         let values = EventValues { fields: &point.fields, level, time, duration, zone: request.zone };
         let (message, details) = self.templates.message_and_details(&id, subject, values, scratch).ok()?;
 

@@ -1,0 +1,146 @@
+//! Keeps the alerts within their memory share, and lists those that got no record once there is capacity. See
+//! [`alerting::capacity`].
+
+use super::retry_until_applied;
+use crate::batches::command_parts;
+use crate::host::Host;
+use crate::membership::Membership;
+use alerting::Alerting;
+use alerting::capacity::Account;
+use catalog::Command;
+use model::{Event, Name};
+use pipeline::node::ListedIds;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Minimum interval between checks of the topics' memory use.
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Approximate memory of the records that one event creates.
+const EVENT_BYTES: usize = 4 << 10;
+
+const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a search for unlisted alerts waits for a busy worker.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Alerts that one search takes from each shard.
+const FOUND_MAX: usize = 500;
+
+/// How long the searches continue while there is capacity. An alert is found only after its next point, and some series
+/// report once a day.
+const SEARCH_PERIOD: Duration = Duration::from_secs(25 * 3600);
+
+pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
+    futures::future::join(watch_memory(&host, &*membership), watch_overflows(&host, &*membership)).await;
+}
+
+async fn watch_memory(host: &Host, membership: &dyn Membership) {
+    let mut applied = host.replicated.applied.subscribe();
+    applied.mark_changed();
+    while applied.changed().await.is_ok() {
+        limits::pulse(CHECK_INTERVAL).await;
+        enforce_limit(host, membership, 0).await;
+    }
+}
+
+/// `incoming` is the number of events that are about to be published. The limit must precede them in the log, because their
+/// records cannot be evicted.
+pub(super) async fn enforce_limit(host: &Host, membership: &dyn Membership, incoming: usize) {
+    if let Some(command) = limit_command(host, incoming) {
+        retry_until_applied(membership, command, "the memory limit of alerts").await;
+    }
+}
+
+fn limit_command(host: &Host, incoming: usize) -> Option<Command> {
+    let max = host.options.memory.max(limits::Share::Alerts);
+    let catalog = host.catalog();
+    let alerting = catalog.alerting();
+    let bytes = alerting.topics.bytes() as u64;
+
+    if !catalog.has_version_5() {
+        if bytes <= max {
+            return None;
+        }
+        tracing::warn!(
+            bytes,
+            max,
+            "the topics have more alerts than there is memory for; the oldest are evicted"
+        );
+        return Some(Command::ForgetAlerts { bytes_max: max - max / 8 });
+    }
+
+    // Most clusters never come near the limit, and need not store it.
+    let stored = &alerting.capacity.limits;
+    if stored.is_empty() && bytes + ((incoming * EVENT_BYTES) as u64) < max / 4 {
+        return None;
+    }
+
+    let member = host.replicated.me;
+    let is_due = *stored != catalog.alert_limits_with(member, max) || alerting.has_excess_recovered();
+    is_due.then_some(Command::LimitAlerts { member, bytes_max: max })
+}
+
+async fn watch_overflows(host: &Host, membership: &dyn Membership) {
+    let mut logged = BTreeSet::new();
+    let mut searched_since: BTreeMap<Account, Instant> = BTreeMap::new();
+    loop {
+        limits::pulse(SEARCH_INTERVAL).await;
+        let revision = host.catalog().applied();
+        let (with_capacity, floods): (BTreeSet<Account>, BTreeSet<Account>) = {
+            let catalog = host.catalog();
+            let alerting = catalog.alerting();
+            alerting.capacity.overflows.keys().cloned().partition(|account| alerting.has_capacity(account))
+        };
+
+        for source in floods.difference(&logged) {
+            tracing::warn!(%source, "the memory for alerts is full; new alerts of this source are not listed");
+        }
+        logged = floods;
+
+        searched_since.retain(|account, _| with_capacity.contains(account));
+        for account in with_capacity {
+            if let Account::Task(task) = &account {
+                relist(host, membership, task.clone()).await;
+            }
+
+            let since = *searched_since.entry(account.clone()).or_insert_with(Instant::now);
+            if since.elapsed() >= SEARCH_PERIOD {
+                let command = Command::EndOverflow { account, revision };
+                retry_until_applied(membership, command, "the end of a flood of alerts").await;
+            }
+        }
+    }
+}
+
+/// Lists the alerts of the local shards whose events `stateChangesOnly` suppresses. The next event lists any other alert.
+async fn relist(host: &Host, membership: &dyn Membership, task: Name) {
+    let (revision, listed) = {
+        let catalog = host.catalog();
+        (catalog.applied(), listed_ids(catalog.alerting(), &task))
+    };
+
+    let shards =
+        host.read_shards(SEARCH_TIMEOUT, move |shard| shard.unlisted(&task, &listed, FOUND_MAX)).await;
+    let events: Vec<Event> = shards.into_iter().flat_map(|(_, events)| events).collect();
+    if events.is_empty() {
+        return;
+    }
+
+    // The first event of an alert may still be queued. After the record, it would not count as a change.
+    host.published().await;
+    for events in command_parts(events, |event| event) {
+        let command = Command::RelistAlerts { events, revision, now: host.recovery.clock.wall() };
+        retry_until_applied(membership, command, "unlisted alerts").await;
+    }
+}
+
+fn listed_ids(alerting: &Alerting, task: &str) -> ListedIds {
+    let of_topics = alerting.topics.of_task(task).map(|(name, topic)| {
+        let own = topic.alerts().filter(|(_, alert)| *alert.source.task == *task);
+        (name.clone(), own.map(|(id, _)| id.clone()).collect())
+    });
+    of_topics.collect()
+}
