@@ -24,6 +24,7 @@ pub fn engine(
 ) -> Result<engine::Options, String> {
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
+    options.clock = Arc::new(engine::clock::WallClock::of_process().into());
     options.shards = shards(config)?;
     options.locality_tag.clone_from(&config.cluster.locality_tag);
     options.sync = match farad.sync {

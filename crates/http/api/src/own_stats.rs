@@ -4,7 +4,6 @@ use crate::gather::{self, Stat};
 use crate::settings::OwnStats;
 use crate::state::Server;
 use inputs::Lines;
-use jiff::Timestamp;
 use limits::process::Process;
 use line::Precision;
 use std::sync::Arc;
@@ -39,7 +38,7 @@ async fn write(
     engine.ready().await.map_err(|error| error.to_string())?;
     let mut write = engine.write(database, retention_policy, Precision::Nano);
     {
-        let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
+        let now = engine::clock::wall();
         let mut sink = |chunk: &[u8]| write.feed(chunk);
         let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);
         let stats = gather::all(engine, &server.listeners.inputs(), &views, engine.local_ingress());

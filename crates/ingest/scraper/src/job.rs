@@ -11,7 +11,6 @@ use files::SettingError;
 use http_client::Tls;
 use inputs::prometheus::{Format, Relabel, scrape};
 use inputs::{Lines, Series, Value};
-use jiff::Timestamp;
 use line::Precision;
 use reqwest::Client;
 use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE};
@@ -228,7 +227,7 @@ impl Job {
     /// Scrapes a target, and writes its samples and the metrics about the scrape.
     async fn scrape(&self, endpoint: &Endpoint, labels: &[(String, String)]) -> Result<(), String> {
         let begun = Instant::now();
-        let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
+        let now = engine::clock::wall();
         let limit = endpoint.timeout;
         let mut lacks_memory = false;
         let response = tokio::time::timeout(limit, self.get(endpoint, &mut lacks_memory)).await;

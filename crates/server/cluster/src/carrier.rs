@@ -92,6 +92,8 @@ pub mod kind {
     pub const ANNOUNCE_WRITES: u32 = 44;
     /// Asks for the original of a retried write.
     pub const CLAIM_WRITE: u32 = 45;
+    /// Asks for a member's time.
+    pub const TIME: u32 = 46;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

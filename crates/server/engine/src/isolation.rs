@@ -252,6 +252,7 @@ impl Engine {
             let mut options = (settings.options)(&data_dir)?;
             options.shards = host.options.shards;
             options.server.clone_from(&host.options.server);
+            options.clock = Arc::new(host.options.clock.wall.clone().into());
             options.cluster = None;
             options.isolation = None;
             options.deliveries.provisional = true;

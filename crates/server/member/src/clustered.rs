@@ -8,6 +8,7 @@
 //! [`leases`] finds the members that make no progress, and [`duties`] gives their work to others.
 //! [`outdated`] deals with a cluster that is too old for a rolling upgrade. [`deliveries`] fails deliveries over to peers,
 //! [`late`] corrects those of a member that has vanished, [`repair`] replaces damaged replicas, and [`compaction`] purges the log.
+//! [`clocks`] keeps this member at the majority's time.
 
 mod admin;
 mod backfill;
@@ -15,6 +16,7 @@ mod bootstrap;
 mod checkpoint;
 #[cfg(test)]
 mod checkpoint_tests;
+pub(crate) mod clocks;
 mod compaction;
 pub(crate) mod deliveries;
 mod duties;
@@ -72,7 +74,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 use unsent::Sender;
 
 /// How long a stopping member waits for the others to apply its last reports.
@@ -96,6 +98,8 @@ pub struct Member {
     carrier: Arc<Relay>,
     observations: Mutex<health::Observations>,
     duty_leases: Mutex<leases::DutyLeases>,
+    /// The result of the comparison of clocks that startup waits for.
+    first_comparison: OnceCell<usize>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
     senders: Vec<Arc<Sender>>,
     /// For the points that tasks write back, which always go to the cluster. Those of an isolated engine are not backfilled.
@@ -209,6 +213,7 @@ impl Member {
             carrier,
             observations: Mutex::default(),
             duty_leases: Mutex::default(),
+            first_comparison: OnceCell::new(),
             replicas: RwLock::default(),
             current: watch::Sender::new(false),
             caught_up: AtomicBool::new(false),
@@ -227,6 +232,7 @@ impl Member {
 
     async fn listen(self: &Arc<Self>) -> Result<(), Error> {
         gather::serve(self);
+        clocks::serve(self);
         recovery::serve(self);
         deliveries::serve(self);
         self.host.calls.serve(self, |member, peers::GetReport| async move { member.report() });

@@ -108,7 +108,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     }
 
     let member = host.replicated.me;
-    let now = wall();
+    let now = host.options.clock.wall();
     frozen::upgrade_copy(&mut catalog, now);
     data_dir.format().raise(catalog.version())?;
 

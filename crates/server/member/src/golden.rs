@@ -73,6 +73,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::trial::GetWithheld>(samples, "GetWithheld");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
+    call::<crate::clustered::clocks::GetTime>(samples, "GetTime");
     call::<GetReplica>(samples, "GetReplica");
     call::<ForceVoter>(samples, "ForceVoter");
 }

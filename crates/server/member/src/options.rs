@@ -76,7 +76,7 @@ pub struct Options {
     pub time_zone: String,
     /// Server details available to templates.
     pub server: Server,
-    /// The member's clock. Engines must not share one.
+    /// The member's clock. Engines must not share one, except for its wall clock.
     pub clock: Arc<Clock>,
     /// Limits and retry delays for deliveries.
     pub deliveries: handler::Settings,

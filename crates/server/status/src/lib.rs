@@ -27,7 +27,7 @@ pub struct ClusterStatus {
     /// UUID of the reporting member.
     pub member_id: String,
     pub member_name: String,
-    /// The reporting member's clock, in milliseconds since the Unix epoch.
+    /// The clock of the reporting member's machine, in milliseconds since the Unix epoch.
     pub time_ms: i64,
     /// True if no problem is critical.
     pub healthy: bool,

@@ -2,7 +2,7 @@
 
 mod wall;
 
-pub use wall::{WallClock, wall};
+pub use wall::{Reading, Setting, WallClock, wall};
 
 use model::Time;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};

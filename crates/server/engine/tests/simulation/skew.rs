@@ -1,10 +1,21 @@
-//! A clock that was far ahead delays nothing once it is corrected.
+//! One member's wrong clock decides nothing, and a clock that was far ahead does no lasting harm.
 
-use super::freshness::{fire, with_timers};
+use super::freshness::{fire, pages, with_timers};
 use super::stage::Scene;
-use test_engine::receivers::{CRITICAL, OK, group_id};
+use engine::clock::wall;
+use std::time::Duration;
+use test_engine::receivers::{CRITICAL, OK, group_id, silence};
+use test_support::until_async;
+use tokio::time::sleep;
 
-const HOUR: i64 = 3600 * 1_000_000_000;
+const SECOND: i64 = 1_000_000_000;
+const HOUR: i64 = 3600 * SECOND;
+
+/// By how many hours the time that a member uses is ahead, rounded.
+async fn hours_ahead(scene: &Scene, member: u64) -> i64 {
+    let ahead = scene.on(member, async |engine| engine.options().clock.wall() - wall()).await;
+    (ahead + HOUR / 2).div_euclid(HOUR)
+}
 
 #[test]
 fn a_summary_does_not_wait_for_the_time_of_a_wrong_clock() {
@@ -26,11 +37,83 @@ fn a_pending_escalation_does_not_wait_for_a_clock_that_was_set_back() {
         for member in &mut scene.story.members {
             member.set_clock(HOUR);
         }
+        for member in 1..=3 {
+            until_async("the time of all machines", async || hours_ahead(&scene, member).await == 1).await;
+        }
         fire(&scene, 1, &["a"]).await;
         assert!(scene.story.receivers.levels("later", "a").is_empty());
 
         scene.story.synchronise_clocks();
         scene.story.receivers.wait_for("later", "a", CRITICAL).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_step_of_one_members_clock_ends_no_silence_and_fires_no_timer() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        scene.on(1, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
+        scene.write(1, &["quiet"], CRITICAL).await;
+        fire(&scene, 1, &["a"]).await;
+
+        for member in 1..=3 {
+            scene.story.members[member as usize - 1].set_clock(2 * HOUR);
+            assert_eq!(hours_ahead(&scene, member).await, 0);
+            sleep(Duration::from_millis(1500)).await;
+            assert!(scene.problems(member).await.contains("clocks differ"));
+
+            scene.story.synchronise_clocks();
+            sleep(Duration::from_millis(500)).await;
+        }
+
+        assert_eq!(pages(&scene, "quiet"), [0, 0, 0]);
+        assert_eq!(pages(&scene, "a"), [1, 0, 1]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_member_that_boots_with_a_wrong_clock_takes_the_time_of_the_others() {
+    super::scene(async || {
+        for members in [2, 3] {
+            let mut scene = Scene::open_with(members, None).await;
+            scene.on(1, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
+            scene.write(1, &["quiet"], CRITICAL).await;
+
+            scene.kill(2).await;
+            scene.story.members[1].set_clock(2 * HOUR);
+            scene.start(2).await;
+            scene.write(2, &["quiet", "a"], CRITICAL).await;
+            scene.wait_for(&["a"], CRITICAL).await;
+            sleep(Duration::from_secs(15)).await;
+
+            for member in 1..=members {
+                let next_entry = scene.on(member, async |engine| engine.options().clock.now()).await;
+                assert!((next_entry - wall()).abs() < HOUR, "member {member} of {members}");
+            }
+            assert!(scene.story.receivers.levels("topic", "quiet").is_empty());
+            scene.story.close().await;
+        }
+    });
+}
+
+#[test]
+fn an_isolated_member_follows_only_a_step_that_lasts() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.kill_majority().await;
+        scene.on(3, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
+
+        scene.story.members[2].set_clock(2 * HOUR);
+        scene.write(3, &["quiet", "a"], CRITICAL).await;
+        scene.wait_for(&["a"], CRITICAL).await;
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(hours_ahead(&scene, 3).await, 0);
+        assert!(scene.story.receivers.levels("script", "quiet").is_empty());
+
+        sleep(Duration::from_secs(300)).await;
+        assert_eq!(hours_ahead(&scene, 3).await, 2);
         scene.story.close().await;
     });
 }

@@ -10,7 +10,6 @@ use cluster::gossip::DiscoveredMember;
 use cluster::raft::{self, Group};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::Failure;
-use shard::clock::wall;
 use shard::entry::group;
 use status::MemberVersion;
 use status::gather::gathered;
@@ -58,7 +57,7 @@ impl Member {
             cluster_id: cluster.map(|cluster| cluster.id.clone()).unwrap_or_default(),
             member_id: self.uuid.clone(),
             member_name: self.options.name.clone(),
-            time_ms: wall() / 1_000_000,
+            time_ms: self.clock().read().machine / 1_000_000,
             control,
             shards: places.into_iter().map(shard).collect(),
             epoch: cluster.map_or(0, |cluster| cluster.epoch),
@@ -126,7 +125,7 @@ impl Member {
         let seen = self.network.seen();
         let exposed_handlers = &self.host.options.exposed_handlers;
         let quorum = self.control.status().confirmed_leader().is_some();
-        let own_start = wall() / NANOS - self.age().as_secs().cast_signed();
+        let own_start = self.clock().now() / NANOS - self.age().as_secs().cast_signed();
 
         let mut views: Vec<MemberView> = catalog
             .members()
@@ -353,7 +352,7 @@ impl Member {
 
         if self.is_seen(id) {
             let status = catalog::MemberStatus::Leaving;
-            self.change(&Command::SetMemberStatus { id, status, now: wall() })
+            self.change(&Command::SetMemberStatus { id, status, now: self.clock().now() })
                 .await
                 .map_err(cluster_error)?;
 
@@ -369,7 +368,7 @@ impl Member {
             }
         }
 
-        self.change(&Command::RemoveMember { id, now: wall() }).await.map_err(cluster_error)?;
+        self.change(&Command::RemoveMember { id, now: self.clock().now() }).await.map_err(cluster_error)?;
         self.network.forget(id);
         Ok(())
     }

@@ -11,7 +11,6 @@ use cluster::raft::Error as RaftError;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
 use parking_lot::Mutex;
-use shard::clock::wall;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -137,7 +136,7 @@ impl Member {
             shards: self.host.options.shards,
             replication: self.options.replication,
             member: self.catalog_entry(),
-            now: wall(),
+            now: self.clock().now(),
         };
 
         for command in [Command::RaiseVersion { version }, command] {

@@ -9,7 +9,6 @@ use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
 use serde::de::DeserializeOwned;
-use shard::clock::wall;
 use status::ClusterStatus;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -259,6 +258,7 @@ impl Member {
         if self.linearizable().await.is_err() {
             return false;
         }
+        self.check_clock().await;
         self.caught_up.store(true, Relaxed);
         let applied = *self.replicated().applied.borrow();
         tokio::time::timeout(RESPONSE_TIMEOUT, self.host.wait_routed(applied)).await.is_ok()
@@ -320,7 +320,10 @@ impl Member {
             return;
         }
 
-        if let Err(error) = self.change(&Command::PutMember { member, now: wall() }).await {
+        if self.control.status().confirmed_leader().is_some() {
+            self.check_clock().await;
+        }
+        if let Err(error) = self.change(&Command::PutMember { member, now: self.clock().now() }).await {
             tracing::warn!(%error, "cannot announce this member's address to the cluster");
         }
     }
@@ -481,7 +484,7 @@ impl Member {
             return JoinResponse::Welcome { cluster: cluster.id, uuid };
         }
 
-        match self.change(&Command::PutMember { member: newcomer, now: wall() }).await {
+        match self.change(&Command::PutMember { member: newcomer, now: self.clock().now() }).await {
             Ok(_) => JoinResponse::Welcome { cluster: cluster.id, uuid },
             Err(Failure::Permanent(why)) => JoinResponse::Refused(why),
             Err(Failure::Transient(why)) => JoinResponse::NotNow(why),

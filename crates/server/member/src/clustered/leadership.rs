@@ -127,6 +127,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
             return;
         }
 
+        member.check_clock().await;
         member.collect_crashes(replica).await;
         match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
             Ok(term) => {

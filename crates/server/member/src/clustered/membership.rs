@@ -1,6 +1,6 @@
 //! Implements [`Membership`] for a member of a cluster.
 
-use super::{Member, compaction, duties, join, peers, placement, shards};
+use super::{Member, clocks, compaction, duties, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
 use crate::membership::{Commit, Membership, WriteTarget};
 use crate::router::{Lanes, Points};
@@ -47,6 +47,7 @@ impl Membership for Member {
         host.spawn(shards::track_addresses(self.clone()));
         host.spawn(placement::place(self.clone()));
         host.spawn(peers::probe_all(self.clone()));
+        host.spawn(clocks::follow_majority(self.clone()));
         host.spawn(duties::reassign(self.clone()));
         host.spawn(compaction::run(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));

@@ -14,7 +14,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Relays that are tried at a time. Successive probes try the others.
 const RELAYS_MAX: usize = 3;

@@ -78,6 +78,7 @@ impl Member {
                 self.watch_late_deliveries(id);
             }
 
+            self.check_clock().await;
             let now = self.host.recovery.clock.wall();
             self.propose_as_leader(&Command::SetMemberStatus { id, status, now }).await?;
             tracing::info!(

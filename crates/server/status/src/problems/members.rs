@@ -221,7 +221,7 @@ pub(super) fn clocks(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if !skewed.is_empty() {
         found.push(warning(
             format!("clocks differ from that of {}: {}", status.member_name, list(&skewed, "and")),
-            "synchronise the clocks of all members (NTP, chrony): points without a time, barriers and deadmen follow the clocks of the members that accept the writes",
+            "synchronise the clocks of all members (NTP, chrony): members use the time that most of their machines agree on, so another wrong clock can shift timers and silences",
         ));
     }
 }
