@@ -14,9 +14,11 @@ use std::sync::Arc;
 impl Engine {
     /// Defines a silence, in place of an earlier one with its id.
     pub async fn put_silence(&self, silence: SilenceSpec, user: Option<&User>) -> Result<(), TaskError> {
+        // The command also deletes the silences that expired long before this time.
+        let now = self.options().clock.wall.read().earliest;
         let command = match silence.zone.clone() {
-            None => Command::PutSilence { silence, now: self.now() },
-            Some(zone) => Command::PutZonedSilence { silence, zone, now: self.now() },
+            None => Command::PutSilence { silence, now },
+            Some(zone) => Command::PutZonedSilence { silence, zone, now },
         };
         self.propose_on_call(command, user).await
     }
@@ -55,6 +57,12 @@ impl Engine {
         let limits = self.host.replicated.outbox_limits();
         let command = Command::ResolveSelected { alerts, author, comment, now: self.now(), limits };
         self.enforce(command).await.map(drop)
+    }
+
+    /// Whether another program's report of an alert with these times resolves it.
+    pub fn is_recovery(&self, id: &str, start: Option<Time>, end: Time) -> bool {
+        let isolated = self.isolated_engine().filter(|_| self.membership.lost().is_some());
+        member::renewal::is_recovery(&isolated.as_deref().unwrap_or(self).host, id, start, end)
     }
 
     /// Accepts alerts from another program. Each fires until its expiry time, unless it is renewed. If there is no capacity

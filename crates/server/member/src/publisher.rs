@@ -134,7 +134,7 @@ fn log_triggered(event: &Event) {
 /// Proposes the due timer commands that this member owns: see [`crate::timers`].
 pub async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
     loop {
-        let due = host.replicated.due_timers(host.recovery.clock.wall(), host.options.provisional.is_some());
+        let due = host.replicated.due_timers(host.options.provisional.is_some());
         for command in due.commands {
             retry_until_applied(&*membership, command, "a timed command").await;
         }

@@ -4,7 +4,7 @@ use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::leases::Leases;
 use crate::notifier::Notifier;
-use crate::timers::{self, Timers};
+use crate::timers::{self, Observation, Timers};
 use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
@@ -53,8 +53,8 @@ pub struct ReplicatedState {
     /// Number of failed writes.
     pub failures: AtomicU64,
     handler_warnings: HandlerWarnings,
-    /// Since when this member is the one that expires received alerts.
-    expires_since: Mutex<Option<Instant>>,
+    /// Set while this member is the one that expires received alerts.
+    observation: Mutex<Option<Observation>>,
     /// Notified when the pending [`timers`] or their owners may have changed.
     pub timers_changed: Notify,
     /// Notified when runs of Flux tasks may have to begin or end.
@@ -99,9 +99,9 @@ impl ReplicatedState {
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             paused_at: Mutex::new(catalog.alerting().clock),
+            leases: Leases::new(&catalog),
             catalog: RwLock::new(catalog),
             store,
-            leases: Leases::default(),
             unreadable: OnceLock::new(),
             notifier: Notifier::new(me, deliverer.clone(), clock),
             deliverer,
@@ -109,7 +109,7 @@ impl ReplicatedState {
             owning: Mutex::default(),
             failures: AtomicU64::new(0),
             handler_warnings: HandlerWarnings::default(),
-            expires_since: Mutex::default(),
+            observation: Mutex::default(),
             timers_changed: Notify::new(),
             flux_changed: Notify::new(),
             save_due: Notify::new(),
@@ -278,8 +278,11 @@ impl ReplicatedState {
         let catalog = self.catalog.read_recursive();
         self.notifier.reassign(&catalog, self.is_delivering());
 
-        let since = self.expires_since.lock().unwrap_or_else(Instant::now);
-        *self.expires_since.lock() = self.owns(&catalog, Duty::Topic(RECEIVED)).then_some(since);
+        if self.owns(&catalog, Duty::Topic(RECEIVED)) {
+            self.observation.lock().get_or_insert_with(Observation::begin);
+        } else {
+            *self.observation.lock() = None;
+        }
         drop(catalog);
         self.sync_queues();
 
@@ -330,18 +333,24 @@ impl ReplicatedState {
     }
 
     /// Finds the due timers that this member owns.
-    pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
+    pub fn due_timers(&self, is_isolated: bool) -> Timers {
+        let now = self.notifier.clock.wall.read().earliest;
         let catalog = self.catalog.read_recursive();
+        let pending = timers::pending(&catalog, now);
+        let observed = match &mut *self.observation.lock() {
+            Some(observation) => observation.extend(now, !pending.is_empty()),
+            None => Duration::ZERO,
+        };
+
         // While this member is isolated, clients may be renewing their alerts on the others.
-        let may_expire = !is_isolated
-            && self.expires_since.lock().is_some_and(|since| since.elapsed() >= timers::RENEWAL_GRACE_PERIOD);
+        let may_expire = !is_isolated && observed >= timers::RENEWAL_GRACE_PERIOD;
         let is_expiry = |command: &Command| matches!(command, Command::EndReceived { .. });
-        let mut due = timers::check(timers::pending(&catalog, now), now, |command| {
+        let mut due = timers::check(pending, now, |command| {
             self.owns(&catalog, timers::duty(command)) && (may_expire || !is_expiry(command))
         });
 
         if due.commands.iter().any(is_expiry) {
-            due.commands.splice(..0, self.leases.commands(&catalog, now));
+            due.commands.splice(..0, self.leases.commands(&catalog, now, observed));
         }
         due
     }

@@ -4,13 +4,38 @@ use catalog::received::RECEIVED;
 use catalog::{Catalog, Command, Duty, OutboxLimits};
 use limits::{MemoryPlan, Share};
 use model::Time;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Longest sleep while timers are pending, because their owner can change without notice, and the clock can jump.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// Time that clients get to renew their alerts after a restart, a loss of quorum or a change of owner.
+/// Time that clients get to renew their alerts after a restart, a pause, a loss of quorum or a change of owner.
 pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(300);
+
+/// More nanoseconds between two checks mean that the server was paused, or that its clock has stepped.
+const CHECK_GAP_MAX: Time = 10_000_000_000;
+
+/// The uninterrupted time in which the member that expires received alerts could have received their renewals.
+pub struct Observation {
+    since: Instant,
+    /// `None` while no timer is pending, because nothing is checked then.
+    checked_at: Option<Time>,
+}
+
+impl Observation {
+    pub fn begin() -> Observation {
+        Observation { since: Instant::now(), checked_at: None }
+    }
+
+    /// Notes a check of the timers, and returns the length of the observation.
+    pub fn extend(&mut self, now: Time, has_timers: bool) -> Duration {
+        if self.checked_at.is_some_and(|last| now.saturating_sub(last) > CHECK_GAP_MAX) {
+            self.since = Instant::now();
+        }
+        self.checked_at = has_timers.then_some(now);
+        self.since.elapsed()
+    }
+}
 
 /// The limits for one queue, which a command carries so that all members drop the same deliveries.
 pub fn outbox_limits(catalog: &Catalog) -> OutboxLimits {

@@ -167,7 +167,9 @@ impl Content {
 /// A file may outlive its silence.
 async fn define_silence(engine: &Engine, spec: SilenceSpec) -> Result<(), TaskError> {
     if spec.state(engine::clock::wall()) == SilenceState::Expired && spec.start < spec.until {
-        return engine.end_silence(&spec.id, None).await;
+        // If the clock is ahead, the stored silence must hold again after the correction.
+        let is_stored = engine.catalog().silences().get(&spec.id).is_some_and(|stored| stored.spec == spec);
+        return if is_stored { Ok(()) } else { engine.end_silence(&spec.id, None).await };
     }
     engine.put_silence(spec, None).await
 }

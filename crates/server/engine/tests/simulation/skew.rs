@@ -1,10 +1,14 @@
 //! One member's wrong clock decides nothing, and a clock that was far ahead does no lasting harm.
 
+use super::cost::open;
 use super::freshness::{fire, pages, with_timers};
+use super::member::Client;
 use super::stage::Scene;
+use catalog::received::RECEIVED;
 use engine::clock::wall;
+use model::{Level, Time};
 use std::time::Duration;
-use test_engine::receivers::{CRITICAL, OK, group_id, silence};
+use test_engine::receivers::{CRITICAL, OK, group_id, prometheus_alert, silence};
 use test_support::until_async;
 use tokio::time::sleep;
 
@@ -114,6 +118,126 @@ fn an_isolated_member_follows_only_a_step_that_lasts() {
 
         sleep(Duration::from_secs(300)).await;
         assert_eq!(hours_ahead(&scene, 3).await, 2);
+        scene.story.close().await;
+    });
+}
+
+/// Reports the alert `Down` as the API does. `start` is a whole number of seconds before `end`.
+async fn report(server: &Client, start: Time, end: Time) {
+    let reported = server.ask(async move |engine| {
+        let seconds = (end - start) / SECOND;
+        let alerts = if engine.is_recovery("Down", Some(start), end) {
+            prometheus_alert(end, -seconds, 0)
+        } else {
+            prometheus_alert(start, 0, seconds)
+        };
+        engine.receive_alerts(alerts).await
+    });
+    reported.await.unwrap().unwrap();
+}
+
+async fn fires_after(server: &Client, seconds: u64) -> bool {
+    sleep(Duration::from_secs(seconds)).await;
+    let level = server.ask(async |engine| engine.catalog().alerting().topics.level(RECEIVED, "Down"));
+    level.await.unwrap() != Level::Ok
+}
+
+#[test]
+fn only_its_sender_resolves_a_received_alert_while_the_clock_is_ahead() {
+    super::scene(async || {
+        let (mut story, servers) = open(1, |_| ()).await;
+        let server = &servers[0];
+        // The grace period after the start.
+        sleep(Duration::from_secs(300)).await;
+
+        for step in [90 * SECOND, 2 * HOUR] {
+            let start = wall();
+            report(server, start, start + 60 * SECOND).await;
+            story.members[0].set_clock(step);
+            assert!(fires_after(server, 5).await, "no expiry");
+            report(server, start, start + 65 * SECOND).await;
+            assert!(fires_after(server, 5).await, "a renewal");
+            report(server, start, start + 9 * SECOND).await;
+            assert!(!fires_after(server, 1).await, "a recovery");
+
+            report(server, start + 11 * SECOND, start + 71 * SECOND).await;
+            story.synchronise_clocks();
+            assert!(fires_after(server, 50).await, "the next occurrence");
+            assert!(!fires_after(server, 20).await, "its expiry");
+        }
+        story.close().await;
+    });
+}
+
+#[test]
+fn a_server_that_boots_with_its_clock_ahead_recognizes_renewals() {
+    super::scene(async || {
+        let (mut story, servers) = open(1, |_| ()).await;
+        let start = wall();
+        report(&servers[0], start, start + 240 * SECOND).await;
+        story.members[0].stop().await;
+        story.members[0].set_clock(2 * HOUR);
+        story.restart_all().await.unwrap();
+
+        let server = story.members[0].client().unwrap();
+        report(&server, start, start + 245 * SECOND).await;
+        assert!(fires_after(&server, 10).await);
+        report(&server, start, start + 10 * SECOND).await;
+        assert!(!fires_after(&server, 1).await);
+        story.close().await;
+    });
+}
+
+#[test]
+fn an_alert_that_was_resolved_at_a_wrong_time_fires_again() {
+    super::scene(async || {
+        let (mut story, servers) = open(1, |_| ()).await;
+        let server = &servers[0];
+        let start = wall();
+        report(server, start, start + 240 * SECOND).await;
+
+        // The sender runs on the same machine.
+        story.members[0].set_clock(2 * HOUR);
+        report(server, start, start + 2 * HOUR - SECOND).await;
+        assert!(!fires_after(server, 10).await);
+
+        story.synchronise_clocks();
+        report(server, start + 10 * SECOND, start + 250 * SECOND).await;
+        assert!(fires_after(server, 1).await);
+        story.close().await;
+    });
+}
+
+#[test]
+fn downtime_does_not_count_toward_the_expiry_of_a_received_alert() {
+    super::scene(async || {
+        let (mut story, servers) = open(1, |_| ()).await;
+        let start = wall();
+        report(&servers[0], start, start + 400 * SECOND).await;
+        story.members[0].stop().await;
+
+        // To the server, this is a night of downtime.
+        story.members[0].set_clock(8 * HOUR);
+        story.restart_all().await.unwrap();
+        let server = story.members[0].client().unwrap();
+        assert!(fires_after(&server, 360).await);
+        assert!(!fires_after(&server, 60).await);
+        story.close().await;
+    });
+}
+
+#[test]
+fn a_clock_that_is_weeks_ahead_deletes_no_silence() {
+    super::scene(async || {
+        let mut scene = Scene::open(1).await;
+        scene.on(1, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
+
+        scene.story.members[0].set_clock(1000 * HOUR);
+        let end = wall() + 2000 * HOUR;
+        let other = alert_types::SilenceSpec { end, until: end, ..silence("other") };
+        scene.on(1, async move |engine| engine.put_silence(other, None).await).await.unwrap();
+
+        assert!(scene.on(1, async |engine| engine.catalog().silences().get("quiet").is_some()).await);
         scene.story.close().await;
     });
 }

@@ -23,6 +23,13 @@ const LABEL_BYTES_MAX: usize = 8 << 10;
 
 const ANNOTATION_BYTES_MAX: usize = 64 << 10;
 
+/// When a request has arrived: see [`engine::clock::Reading`].
+#[derive(Clone, Copy)]
+struct Arrival {
+    now: Time,
+    earliest: Time,
+}
+
 /// POST /api/v2/alerts: valid alerts are accepted even if others are refused.
 pub async fn receive(mut call: Call) -> Reply {
     let given = match call.read_json().await {
@@ -31,12 +38,14 @@ pub async fn receive(mut call: Call) -> Reply {
         Err(reply) => return refused(reply),
     };
 
-    let now = engine::clock::wall();
+    let clock = call.server.engine.options().clock.wall.read();
+    let arrival = Arrival { now: clock.now, earliest: clock.earliest };
     let routes = call.server.engine.catalog().routes().cloned();
     let mut accepted = Vec::new();
     let mut first_error = None;
     for alert in &given {
-        match read(alert, now, routes.as_deref()) {
+        let engine = &call.server.engine;
+        match read(alert, arrival, routes.as_deref(), |id, start, end| engine.is_recovery(id, start, end)) {
             Ok(event) => accepted.push(event),
             Err(reply) => first_error = first_error.or(Some(reply)),
         }
@@ -59,8 +68,13 @@ pub async fn receive(mut call: Call) -> Reply {
     reply
 }
 
-/// The event of an alert, and the time at which it expires unless it is sent again.
-fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>, Time), Reply> {
+/// The event of an alert, and the time at which it expires unless it is sent again. `is_recovery` gets its ID, start and end.
+fn read(
+    alert: &Value,
+    arrival: Arrival,
+    routes: Option<&Routes>,
+    is_recovery: impl Fn(&str, Option<Time>, Time) -> bool,
+) -> Result<(Arc<Event>, Time), Reply> {
     let labels = string_map(alert, "labels")?;
     let mut annotations = string_map(alert, "annotations")?;
     if labels.is_empty() {
@@ -81,14 +95,14 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         annotations.entry("generatorURL").or_insert(url);
     }
 
+    let id = short_id(id(&labels));
     let start = instant(alert, "startsAt")?;
     let end = instant(alert, "endsAt")?;
-    let resolved_at = end.filter(|end| *end <= now);
-    let start = start.or(resolved_at).unwrap_or(now);
+    let resolved_at = end.filter(|end| is_recovery(&id, start, *end));
+    let start = start.or(resolved_at).unwrap_or(arrival.now);
     let severity = labels.get("severity").copied().unwrap_or_default();
     let firing = routes.map_or(&Severities::default(), |routes| &routes.severities).level(severity);
     let resolve_timeout = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(DEFAULT_RESOLVE_TIMEOUT);
-    let id = short_id(id(&labels));
 
     let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name).copied());
     let message = text(["summary", "message", "description"]).unwrap_or(&id).to_owned();
@@ -113,7 +127,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         event.fields.insert(at, (UTC_OFFSET.into(), Field::Int(seconds.into())));
     }
 
-    Ok((Arc::new(event), end.unwrap_or(now.saturating_add(resolve_timeout))))
+    Ok((Arc::new(event), end.unwrap_or(arrival.earliest.saturating_add(resolve_timeout))))
 }
 
 /// The seconds east of UTC in which the start is written, unless they are zero.
@@ -169,6 +183,23 @@ fn push_escaped(out: &mut String, text: &str, special: &[char]) {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    /// With a clock that has not stepped.
+    fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>, Time), Reply> {
+        super::read(alert, Arrival { now, earliest: now }, routes, |_, _, end| end <= now)
+    }
+
+    #[test]
+    fn a_step_of_the_clock_neither_ends_nor_prolongs_an_alert() {
+        let arrival = Arrival { now: 7_200_000_000_000, earliest: 0 };
+        for (alert, expected) in [
+            (json!({"labels": {"alertname": "x"}}), DEFAULT_RESOLVE_TIMEOUT),
+            (json!({"labels": {"alertname": "x"}, "endsAt": "1970-01-01T00:01:00Z"}), 60_000_000_000),
+        ] {
+            let (event, until) = super::read(&alert, arrival, None, |_, _, _| false).expect("valid");
+            assert_eq!((event.state.level, until), (Level::Critical, expected));
+        }
+    }
 
     #[test]
     fn alerts_become_events() {
