@@ -25,6 +25,7 @@ pub fn engine(
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
     options.clock = Arc::new(engine::clock::WallClock::of_process().into());
+    handler::deliver::WALL_CLOCK.get_or_init(|| engine::clock::wall);
     options.shards = shards(config)?;
     options.locality_tag.clone_from(&config.cluster.locality_tag);
     options.sync = match farad.sync {

@@ -403,7 +403,14 @@ impl std::fmt::Debug for Deliverer {
     }
 }
 
+/// The server's clock, which replaces the machine's once it is set.
+pub static WALL_CLOCK: OnceLock<fn() -> Time> = OnceLock::new();
+
 pub(crate) fn wall_clock() -> Time {
+    if let Some(clock) = WALL_CLOCK.get() {
+        return clock();
+    }
+
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_nanos()).unwrap_or(i64::MAX)
 }

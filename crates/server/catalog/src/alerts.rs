@@ -23,7 +23,6 @@ fn of_all_sources(alerts: &[(Name, Name, Level)]) -> Vec<SelectedAlert> {
 impl Catalog {
     /// Executes the commands that may queue events, and passes on all others.
     pub(crate) fn publish(&mut self, command: &Command) -> Result<Outcome, Rejection> {
-        let has_version_5 = self.has_version_5();
         let state = &mut self.alerting;
         Ok(Outcome::Published(match command {
             Command::PublishEvents { events, now, limits } => {
@@ -54,12 +53,9 @@ impl Catalog {
             Command::DeleteHandler { topic, id, now, limits } => {
                 state.delete_handler(topic, id, context(now, limits))
             }
-            Command::ReceiveAlerts { alerts, now, limits } if !has_version_5 => {
-                state.receive_v4(alerts, context(now, limits))?
-            }
             Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, context(now, limits))?,
             Command::EndReceived { now, limits } => {
-                if has_version_5 {
+                if state.has_version_5 {
                     // After a restart, this shows how much time the other alerts had left.
                     state.clock = *now;
                 }

@@ -170,6 +170,8 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<SavedTask>("checkpoint task");
     samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
     samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");
+    samples
+        .postcard::<Vec<Vec<nodes::alert::timeline::SeriesTiming>>>("series in the trailer of alert states");
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
     samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
     samples.postcard::<crate::summary::Activity>("checkpoint activity");

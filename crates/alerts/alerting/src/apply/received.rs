@@ -33,27 +33,6 @@ impl Alerting {
         alerts: &[(Arc<Event>, Time)],
         context: ApplyContext,
     ) -> Result<QueueChanges, Error> {
-        let published = self.accept_reports(alerts, context, context.now.saturating_add(SENDER_LAG))?;
-        self.clock = context.now;
-        Ok(published)
-    }
-
-    /// [`Self::receive`] for the logs of cluster version 4.
-    pub fn receive_v4(
-        &mut self,
-        alerts: &[(Arc<Event>, Time)],
-        context: ApplyContext,
-    ) -> Result<QueueChanges, Error> {
-        self.accept_reports(alerts, context, Time::MAX)
-    }
-
-    /// A record with a time after `horizon` is from a wrong clock, and makes no report outdated.
-    fn accept_reports(
-        &mut self,
-        alerts: &[(Arc<Event>, Time)],
-        context: ApplyContext,
-        horizon: Time,
-    ) -> Result<QueueChanges, Error> {
         let is_new = |state: &EventState| {
             state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
         };
@@ -63,9 +42,8 @@ impl Alerting {
             return Err(Error::TooManyAlerts(RECEIVED_MAX));
         }
 
-        let current = alerts
-            .iter()
-            .filter(|(event, _)| !self.is_of_past_occurrence(&event.state, context.now, horizon));
+        let current =
+            alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, context.now));
         let current: BTreeMap<&str, _> =
             current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
         let topic = Name::from(RECEIVED);
@@ -89,13 +67,19 @@ impl Alerting {
 
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }
+
+        if self.has_version_5 {
+            self.clock = context.now;
+        }
         Ok(published)
     }
 
     /// Reports may overtake each other. Also, several Prometheus servers report one alert, each with its own start.
-    fn is_of_past_occurrence(&self, reported: &EventState, now: Time, horizon: Time) -> bool {
+    fn is_of_past_occurrence(&self, reported: &EventState, now: Time) -> bool {
         let Some(known) = self.topics.latest(RECEIVED, &reported.id) else { return false };
-        if known.state.time > horizon {
+
+        // A record from the future has the time of a wrong clock, and makes no report outdated.
+        if self.has_version_5 && known.state.time > now.saturating_add(SENDER_LAG) {
             return false;
         }
 
