@@ -222,7 +222,7 @@ impl Engine {
         self.host.effects.read_sources(&built).await.map_err(|why| TaskError::Start(why.into()))?;
         let topics = topics(&built).map(|(name, handlers)| (name.into(), handlers)).collect();
         let continues = match before {
-            PreviousRun::Nothing => None,
+            PreviousRun::Nothing | PreviousRun::Disabled => None,
             PreviousRun::Same => Some(Vec::new()),
             PreviousRun::Defined(before) => Some(reload::successors(before, &built)),
         };

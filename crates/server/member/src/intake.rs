@@ -9,13 +9,14 @@ use model::{Entry, Series, SourceRun, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pipeline::node::NodeResponse;
 use shard::backfill::{NewestTimes, Source};
-use shard::clock::Clock;
+use shard::clock::{Clock, Reading};
 use shard::directory::{Directory, SharedDirectory};
-use shard::entry::{AuxiliaryEntry, CallResponse, kind};
+use shard::entry::{AuxiliaryEntry, CallResponse, TaskEntry, kind};
 use shard::recovery::LeaderState;
 use shard::sequencer::Sequencer;
 use shard::series_memory::Quota;
 use shard::taken::{FREE_SERIES, NAMED};
+use shard::timekeeper::{Occasion, Timekeeper};
 use shard::translation::{Translation, swap_series};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +49,9 @@ pub struct Intake {
 /// The state of an open intake.
 pub struct OpenIntake {
     pub sequencer: Sequencer,
+    pub timekeeper: Timekeeper,
+    /// The entries of the timekeeper that may still be refused.
+    time_entries: Vec<(TaskEntry, PendingProposal)>,
     /// Random, and new each time the intake opens.
     epoch: u64,
     /// Only sessions with this number are accepted. It changes when the series are freed.
@@ -114,6 +118,8 @@ impl Intake {
         let epoch = random();
         *self.open.lock() = Some(OpenIntake {
             sequencer: Sequencer::new(epoch, &mut led, quota),
+            timekeeper: Timekeeper::new(led.time, self.clock.read()),
+            time_entries: Vec::new(),
             epoch,
             sessions: epoch,
             translation: Translation::default(),
@@ -130,7 +136,25 @@ impl Intake {
 
     /// Starts accepting points. Call this once the starts of all running tasks are logged.
     pub fn admit_points(&self) {
-        self.with(|open| open.accepts_points = true);
+        self.with(|open| {
+            open.accepts_points = true;
+            open.timekeeper.note_available(Instant::now());
+        });
+    }
+
+    /// Logs any gap in observed time. Call it about every second, and before a tick. Returns false while the shard cannot
+    /// accept points, and so must get no tick.
+    pub fn observe(&self) -> bool {
+        let mut slot = self.open.lock();
+        let Some(open) = slot.as_mut().filter(|open| open.accepts_points && open.journal.is_available())
+        else {
+            return false;
+        };
+
+        let now = self.clock.read();
+        open.timekeeper.note_available(now.instant);
+        open.log_time(now, Occasion::Poll);
+        true
     }
 
     /// Stops accepting points. Those already accepted stay in the log.
@@ -171,13 +195,18 @@ impl Intake {
     /// Proposes the start or the end of a task.
     pub fn propose_task(&self, entry: Vec<u8>) -> Option<PendingProposal> {
         let proposal = Proposal { kind: kind::TASK, bytes: entry.into() };
-        self.with(|open| open.journal.propose(open.term, proposal))
+        self.with(|open| {
+            open.log_time(self.clock.read(), Occasion::Task);
+            open.journal.propose(open.term, proposal)
+        })
     }
 
     /// Proposes an entry other than points or a task, ordered by the shard's clock.
     pub fn propose_other(&self, other: impl FnOnce(Time) -> AuxiliaryEntry) -> Option<PendingProposal> {
         self.with(|open| {
-            let other = other(open.sequencer.tick(self.clock.now()));
+            let clock = self.clock.now();
+            open.log_time(self.clock.read(), Occasion::Clock);
+            let other = other(open.sequencer.tick(clock));
             open.journal.propose(open.term, Proposal { kind: other.kind(), bytes: other.encode().into() })
         })
     }
@@ -345,6 +374,7 @@ impl Intake {
         clock: Time,
         entry: &mut Entry,
     ) -> Result<PendingCommit, NotAccepted> {
+        open.log_time(self.clock.read(), Occasion::Clock);
         let mut sequenced = open.sequencer.next(identity, clock, entry);
         let proposal = Proposal { kind: kind::POINTS, bytes: std::mem::take(&mut sequenced.bytes).into() };
         let mut proposed = open.journal.propose(open.term, proposal);
@@ -388,6 +418,25 @@ impl Intake {
 }
 
 impl OpenIntake {
+    /// Proposes a correction of the pipeline's time, if one is needed. Read `now` with the intake locked, and after the clock of
+    /// the entry that follows, so that no entry precedes the step that its clock shows.
+    pub fn log_time(&mut self, now: Reading, occasion: Occasion) {
+        self.time_entries.retain_mut(|(entry, proposed)| {
+            let outcome = proposed.now_or_never();
+            if matches!(outcome, Some(Err(_))) {
+                self.timekeeper.note_refused(entry);
+            }
+            outcome.is_none()
+        });
+
+        let Some(entry) = self.timekeeper.next_entry(now, self.sequencer.clock(), occasion) else { return };
+        if let TaskEntry::Time(time) = &entry {
+            self.sequencer.tick(time.clock);
+        }
+        let proposal = Proposal { kind: kind::TASK, bytes: entry.encode().into() };
+        self.time_entries.push((entry, self.journal.propose(self.term, proposal)));
+    }
+
     /// Converts the series numbers in `runs` from those of `source` to those of the shard.
     pub fn translate(&mut self, source: &SharedDirectory, runs: &mut [SourceRun]) {
         let mut directory = self.sequencer.directory.lock();
@@ -472,7 +521,7 @@ mod tests {
         let intake = Intake::new(Arc::default());
         let directory = Directory::default();
         let taken = LastWrites::default();
-        let led = LeaderState { directory, taken, runs: BTreeMap::new(), clock: 0 };
+        let led = LeaderState { directory, taken, runs: BTreeMap::new(), clock: 0, time: Default::default() };
         intake.open(log.clone(), 1, led, Quota::new(usize::MAX));
         intake.admit_points();
         intake

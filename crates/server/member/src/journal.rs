@@ -17,6 +17,11 @@ pub trait Journal: Send + Sync {
     /// Committed entries come back through the shard's feed.
     fn propose(&self, term: u64, proposal: Proposal) -> PendingProposal;
 
+    /// False while entries cannot be committed, although this member still leads.
+    fn is_available(&self) -> bool {
+        true
+    }
+
     /// Whether duplicate writes are logged again (but not run again). An isolated member's log starts with a copy whose tail
     /// the others may lack, and only entries after the copy are backfilled.
     fn repeats_writes(&self) -> bool {

@@ -20,8 +20,6 @@ pub struct Replica {
     pub feed: Arc<Feed>,
     /// The catalog index up to which the shard's tasks are reconciled, while this member leads.
     pub reconciled: watch::Sender<u64>,
-    /// The start of an [interruption](crate::interruption) that is not logged yet.
-    pub(crate) interrupted: parking_lot::Mutex<Option<Time>>,
     /// Locked while a checkpoint is being saved, and while the shard is loaded from the last one.
     saving: tokio::sync::Mutex<()>,
 }
@@ -34,7 +32,6 @@ impl Replica {
             intake: Intake::new(clock),
             feed,
             reconciled: watch::Sender::new(0),
-            interrupted: parking_lot::Mutex::default(),
             saving: tokio::sync::Mutex::default(),
         }
     }
@@ -66,7 +63,6 @@ impl Replica {
     pub fn step_down(&self) {
         self.intake.close();
         self.feed.unlead();
-        *self.interrupted.lock() = None;
     }
 
     /// Waits for any checkpoint in progress, and blocks new ones while the guard is held.

@@ -28,6 +28,7 @@ use shard::directory::Directory;
 use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
 use shard::feed::Feed;
 use shard::sequencer::SequencedWrite;
+use shard::timekeeper::Occasion;
 use shard::world::Checkpoint;
 use status::{ClusterStatus, MemberStatus, MemberView};
 use std::sync::Arc;
@@ -151,6 +152,7 @@ impl Standalone {
         let shards: Vec<&Shard> = lanes.iter().map(|(shard, _)| &self.shards[*shard as usize]).collect();
         let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
         let clock = self.host.recovery.clock.now();
+        let now = self.host.recovery.clock.read();
         let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
 
         let mut entries: Vec<(usize, SequencedWrite, Entry)> = Vec::with_capacity(lanes.len());
@@ -161,6 +163,7 @@ impl Standalone {
                 continue;
             }
 
+            open.log_time(now, Occasion::Clock);
             open.translate(&directories[shard as usize], &mut runs);
             let mut entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };

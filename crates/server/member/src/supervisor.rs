@@ -33,11 +33,14 @@ pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64,
     let term = replica.journal.begin().await?;
     let led = replica.feed.lead(term).await;
     let led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
-    if was_down {
-        *replica.interrupted.lock() = Some(led.clock);
-    }
+    let has_timers = host.router.tasks().iter().any(|task| task.has_timers(host.recovery.settings.lifetimes));
 
     replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
+    replica.intake.with(|open| {
+        open.timekeeper.has_timers = has_timers;
+        open.timekeeper.take_over(was_down);
+    });
+
     // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
     tracing::info!(shard = replica.shard, term, took = ?begun.elapsed(), "leads the shard");
@@ -69,6 +72,8 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
 /// Starts and stops tasks to match the catalog, and only then admits points: a power failure may have lost task starts from
 /// the log. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
 pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -> bool {
+    let has_version_5 = host.catalog().has_version_5();
+    replica.intake.with(|open| open.timekeeper.is_enabled |= has_version_5);
     if !pad_log(host, replica).await {
         return false;
     }
@@ -81,7 +86,6 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
 
     let is_logged =
         runs.is_some() && log_resets(host, replica, &changes).await && log_tables(host, replica).await;
-    crate::interruption::log(host, replica).await;
     if is_logged {
         replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
     }
@@ -187,6 +191,11 @@ async fn pad_log(host: &Host, replica: &Replica) -> bool {
 }
 
 async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
+    let lifetimes = host.recovery.settings.lifetimes;
+    if changes.tasks.values().flatten().any(|(_, task)| task.has_timers(lifetimes)) {
+        replica.intake.with(|open| open.timekeeper.has_timers = true);
+    }
+
     let differences = replica.intake.with(|open| {
         let mut gone = Vec::new();
         let mut missing = Vec::new();

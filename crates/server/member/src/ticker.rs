@@ -5,6 +5,7 @@ use crate::host::Host;
 use limits::process::Process;
 use shard::entry::{AuxiliaryEntry, Tick};
 use shard::queue::Job;
+use shard::timekeeper::TICK_INTERVAL_MAX;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,9 +14,6 @@ const TICK_DELAY_MAX: Duration = Duration::from_millis(100);
 
 /// Time after which a tick counts as lost.
 const TICK_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Downtime is measured from a shard's last entry, so a deadman needs ticks even while nothing is due.
-const DEADMAN_TICK_INTERVAL: Duration = Duration::from_secs(30);
 
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after an eviction, because the allocator takes a few seconds to release memory.
@@ -41,13 +39,15 @@ pub async fn tick(host: Arc<Host>) {
             return;
         }
 
+        for replica in host.replicas() {
+            replica.intake.observe();
+        }
+
         let mut horizon = host.recovery.clock.wall();
-        if ticked_at.elapsed() >= DEADMAN_TICK_INTERVAL {
+        if ticked_at.elapsed() >= TICK_INTERVAL_MAX {
             ticked_at = Instant::now();
-            if crate::interruption::has_deadman(&host) {
-                // Every shard that has a timer.
-                horizon = model::Time::MAX - 1;
-            }
+            // Every shard that has a timer.
+            horizon = model::Time::MAX - 1;
         }
 
         for shard in host.statuses.due(horizon) {
@@ -81,7 +81,7 @@ async fn write_tick(host: &Host, shard: u32) {
 
 async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     let Some(replica) = host.replica(shard) else { return };
-    if !crate::interruption::log(host, &replica).await {
+    if !replica.intake.observe() {
         return;
     }
     if let Err(why) = replica.log_other(|clock| AuxiliaryEntry::Tick(Tick { clock, idle })).await {

@@ -1,5 +1,6 @@
 //! Records when groups were last seen, to end those that are idle for too long.
 
+use crate::observed::Gap;
 use model::Time;
 use std::hash::BuildHasher;
 
@@ -70,6 +71,24 @@ impl Idle {
         self.cover(end);
         for &group in groups {
             self.seen[group as usize] = self.now;
+        }
+    }
+
+    /// Keeps a gap from counting as idle time of the selected groups.
+    pub fn skip_gap(&mut self, gap: Gap, is_selected: impl Fn(u32) -> bool) {
+        self.set_now(gap.now);
+        let length = gap.length();
+        let steps = if length.saturating_abs() < self.step {
+            // Short gaps count when they cross the end of a step, so that a series of them adds up.
+            i64::from(self.now) - i64::from(self.step_of(gap.now.saturating_sub(length)))
+        } else {
+            length.saturating_add(self.step - 1).div_euclid(self.step)
+        };
+
+        for (group, seen) in (0..).zip(&mut self.seen) {
+            if steps != 0 && is_selected(group) {
+                *seen = (i64::from(*seen) + steps).clamp(0, i64::from(self.now)) as u32;
+            }
         }
     }
 

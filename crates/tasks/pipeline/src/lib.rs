@@ -32,6 +32,7 @@ pub mod memory;
 pub mod merge;
 pub mod node;
 pub mod nodes;
+pub mod observed;
 pub mod partition;
 mod pending_points;
 mod per_series;

@@ -11,6 +11,7 @@ use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
 use crate::lookback::Lookback;
+use crate::observed::{Gap, Observation};
 use crate::partition::Placement;
 use crate::reasons::NodeError;
 use crate::reshard::{AnyTargets, Targets};
@@ -339,6 +340,11 @@ pub trait Node: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Moves the node's timers past a gap in observed time.
+    fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {
+        gap.keep_tick(states);
+    }
+
     /// Processes the response to a [`Call`] of this node.
     fn on_response(
         &self,
@@ -433,6 +439,8 @@ pub trait AnyNode: Send + Sync {
 
     fn reshard(&self, states: &mut dyn AnyStates, to: AnyTargets<'_>);
 
+    fn skip_gap(&self, states: &mut dyn AnyStates, gap: Gap);
+
     fn by_group(&self) -> bool;
 
     fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event>;
@@ -520,6 +528,10 @@ impl<N: Node> AnyNode for N {
         Node::live(self, states.downcast_ref().expect("states that this node made"), request)
     }
 
+    fn skip_gap(&self, states: &mut dyn AnyStates, gap: Gap) {
+        Node::skip_gap(self, own::<N>(states), gap);
+    }
+
     fn by_group(&self) -> bool {
         N::BY_GROUP
     }
@@ -575,6 +587,7 @@ pub struct Cx<'a> {
     /// Points of its input that the node could not use in this call.
     pub(crate) errors: u64,
     pub(crate) timeliness: Timeliness,
+    pub(crate) observation: Option<&'a Observation>,
 }
 
 impl Cx<'_> {

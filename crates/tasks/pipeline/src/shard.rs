@@ -8,14 +8,16 @@ mod forget;
 mod latest;
 mod lifetime;
 mod moving;
-mod resume;
+mod observed;
+mod queries;
 mod series;
 mod summaries;
 mod tasks;
 mod traces;
 mod walk;
+mod watched;
 
-pub use forget::GroupSelector;
+pub use crate::observed::GroupSelector;
 pub use latest::{AlertIds, ExpiringAlerts};
 pub use series::SeriesUse;
 pub(crate) use tasks::RunningTask;
@@ -26,6 +28,7 @@ use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log, Timeliness};
+use crate::observed::Observation;
 use crate::summary::{Activity, Records};
 use crate::task::{Failure, RestoredLevels, Task};
 use crate::view::Views;
@@ -74,6 +77,7 @@ pub struct Shard {
     pub(crate) memory: Option<Limit>,
     /// Memory that all tasks hold.
     pub(crate) share: Share,
+    observation: Option<Observation>,
 }
 
 impl Shard {
@@ -100,6 +104,7 @@ impl Shard {
             orphaned: 0,
             memory: None,
             share: Share::default(),
+            observation: None,
         }
     }
 

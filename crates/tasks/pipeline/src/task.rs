@@ -272,6 +272,12 @@ impl Task {
         std::time::Duration::from_nanos(window as u64 + pending as u64)
     }
 
+    /// Whether it needs ticks, in a shard with these default lifetimes of groups.
+    pub fn has_timers(&self, lifetimes: crate::Lifetimes) -> bool {
+        let is_timed = |operator: &Operator| AnyNode::states(&*operator.node).due() < Time::MAX;
+        lifetimes.ttl_of(self.group_ttl) > 0 || self.operators.iter().flatten().any(is_timed)
+    }
+
     /// The memory limit of the task in a shard with the limit `of_shard`.
     pub(crate) fn memory(&self, of_shard: Option<Limit>) -> Option<Limit> {
         of_shard.map(|limit| Limit { bytes: self.memory_max.unwrap_or(limit.bytes), ..limit })

@@ -2,16 +2,26 @@
 
 mod wall;
 
-pub use wall::{Reading, Setting, WallClock, wall};
+pub use wall::{Setting, WallClock, WallReading, wall};
 
 use model::Time;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::time::Instant;
 
 /// Gives each caller a distinct time.
 #[derive(Debug, Default)]
 pub struct Clock {
     last: AtomicI64,
     pub wall: WallClock,
+}
+
+/// All clocks of a member at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct Reading {
+    pub wall: Time,
+    /// The clock of entries. It is ahead of a wall clock that was set back.
+    pub entries: Time,
+    pub instant: Instant,
 }
 
 impl Clock {
@@ -31,6 +41,11 @@ impl Clock {
         let next = |last: Time| Some(wall.max(last.saturating_add(1)));
         let last = self.last.fetch_update(Relaxed, Relaxed, next).unwrap_or(wall);
         wall.max(last.saturating_add(1))
+    }
+
+    pub fn read(&self) -> Reading {
+        let wall = self.wall();
+        Reading { wall, entries: wall.max(self.last.load(Relaxed)), instant: Instant::now() }
     }
 
     /// Ensures that all future times are later than `time`, which the log already contains.

@@ -57,7 +57,13 @@ pub struct Definition {
     /// Set if alert IDs make the placement narrower than the groups do. It follows `locality`, and needs cluster version 4.
     #[serde(skip)]
     pub placement: Option<Placement>,
+    /// Its deadmen watch the groups of a run that has just stopped. Needs cluster version 5.
+    #[serde(skip)]
+    pub keeps_watched: bool,
 }
+
+/// Precedes the locality tag if [`Definition::keeps_watched`] is set. It cannot occur in UTF-8.
+const WATCHED_MARKER: u8 = 0xfe;
 
 /// Precedes an encoded placement. It cannot occur in the UTF-8 of the locality tag.
 const PLACEMENT_MARKER: u8 = 0xff;
@@ -131,6 +137,7 @@ fn refused(script: &str, diagnostic: tick::Diagnostic) -> DefinitionError {
 impl Definition {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = postcard::to_allocvec(self).expect("plain values always encode");
+        bytes.extend(self.keeps_watched.then_some(WATCHED_MARKER));
         bytes.extend(self.locality.as_deref().unwrap_or_default().as_bytes());
         if let Some(placement) = &self.placement {
             bytes.push(PLACEMENT_MARKER);
@@ -141,11 +148,17 @@ impl Definition {
 
     pub fn decode(bytes: &[u8]) -> Result<Definition, String> {
         let (definition, rest) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
-        let mut parts = rest.splitn(2, |byte| *byte == PLACEMENT_MARKER);
+        let keeps_watched = rest.first() == Some(&WATCHED_MARKER);
+        let mut parts = rest[usize::from(keeps_watched)..].splitn(2, |byte| *byte == PLACEMENT_MARKER);
         let tag = str::from_utf8(parts.next().unwrap_or_default()).map_err(|error| error.to_string())?;
         let placement =
             parts.next().map(postcard::from_bytes).transpose().map_err(|error| error.to_string())?;
-        Ok(Definition { locality: (!tag.is_empty()).then(|| tag.into()), placement, ..definition })
+        Ok(Definition {
+            locality: (!tag.is_empty()).then(|| tag.into()),
+            placement,
+            keeps_watched,
+            ..definition
+        })
     }
 
     /// Builds the task for the given number of shards.
@@ -185,6 +198,7 @@ mod tests {
             functions: Functions::new(),
             locality: Some("host".into()),
             placement: Some(Placement::Whole("T".into())),
+            keeps_watched: true,
         };
         assert_eq!(Definition::decode(&definition.encode()).as_ref(), Ok(&definition));
         assert!(Definition::decode(&definition.encode()[..10]).is_err());

@@ -130,6 +130,22 @@ pub enum TaskEntry {
     Resume { gap: i64 },
     /// Drops the state of groups. Needs cluster version 4.
     Forget(GroupSelector),
+    /// Needs cluster version 5, in which it replaces `Resume`.
+    Time(TimeEntry),
+}
+
+/// Corrects the [time of the pipeline](crate::timekeeper). Durations are nanoseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct TimeEntry {
+    pub clock: Time,
+    /// How far the clocks of this and later entries are ahead of the wall clock.
+    pub lead: i64,
+    /// How far the wall clock was set forward. Negative if it was set back.
+    pub step: i64,
+    /// For how long the shard could not accept points.
+    pub unobserved: i64,
+    /// For how long points may be missing from the counts of deadmen.
+    pub incomplete: i64,
 }
 
 impl TaskEntry {

@@ -57,11 +57,20 @@ fn entries(samples: &mut Samples) {
         functions: Default::default(),
         locality: Some("host".into()),
         placement: None,
+        keeps_watched: false,
     };
     samples.example("task definition with a locality tag", &local, Definition::encode, Definition::decode);
 
     let placed = Definition { placement: Some(Placement::Tags(vec!["service".into()])), ..local };
     samples.example("task definition with a placement", &placed, Definition::encode, Definition::decode);
+
+    let watching = Definition { keeps_watched: true, ..placed };
+    samples.example(
+        "task definition that keeps watched groups",
+        &watching,
+        Definition::encode,
+        Definition::decode,
+    );
     samples.generated(
         "tick entry",
         |tick: &Tick| AuxiliaryEntry::Tick(tick.clone()).encode(),
@@ -97,6 +106,7 @@ fn backfill(samples: &mut Samples) {
 fn checkpoint(samples: &mut Samples) {
     samples.constants("checkpoint key", "tasks/shard/src/saved.rs");
     samples.bytes("key prefix of shard 5", &saved::prefix(5));
+    samples.postcard::<crate::timekeeper::ShardTime>("shard time");
     samples.postcard::<Changes>("checkpoint changes");
     samples.postcard::<(LastWrites, Chain)>("last writes");
     samples.postcard::<Vec<Write>>("loopback writes");

@@ -30,6 +30,7 @@ pub mod status;
 pub mod tail;
 pub mod taken;
 pub mod tasks;
+pub mod timekeeper;
 pub mod translation;
 pub mod worker;
 pub mod world;

@@ -10,9 +10,10 @@ use crate::directory::Directory;
 use crate::entry::{AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, clock_of, group, kind};
 use crate::quarantine::Quarantine;
 use crate::running::{Context, RunningShard};
-use crate::saved::{CLOCK, LOOPBACK, SavedShard, TAKEN};
+use crate::saved::{LOOPBACK, SavedShard, TAKEN};
 use crate::taken::{FREE_SERIES, LastWrites};
 use crate::tasks::Tasks;
+use crate::timekeeper::ShardTime;
 use crate::world::{World, publish};
 use jiff::tz::TimeZone;
 use model::codec::Decoder;
@@ -63,6 +64,7 @@ pub struct LeaderState {
     pub runs: BTreeMap<String, u64>,
     /// The clock of the last entry.
     pub clock: Time,
+    pub time: ShardTime,
 }
 
 /// Nanoseconds of a monotonic clock, for the statistics of the nodes.
@@ -96,8 +98,8 @@ impl Recovery {
         let shard = self.load_pipeline(number, &saved, &quarantine, next)?;
         let mut running = RunningShard::new(number, generation, shard, position, self.crashes.marks.clone());
 
-        let clock = saved.value(CLOCK).map_err(text)?.and_then(|bytes| bytes.try_into().ok());
-        running.clock = clock.map_or(0, Time::from_be_bytes);
+        running.clock = saved.clock().map_err(text)?;
+        running.time = saved.time().map_err(text)?;
         if let Some(bytes) = saved.value(TAKEN).map_err(text)? {
             (running.taken, running.chain) = postcard::from_bytes(&bytes).map_err(text)?;
         }
@@ -158,6 +160,7 @@ impl Recovery {
             taken: running.taken.clone(),
             runs: running.runs(),
             clock: running.clock,
+            time: running.time,
         };
 
         let mut next = from;
@@ -261,10 +264,15 @@ impl LeaderState {
                 self.taken.record(header.sender, header.number, entry.clock);
                 self.taken.record_named(&entry.named, entry.clock);
                 self.clock = entry.clock;
+                self.time.advance(self.clock);
             }
             kind::TASK => match TaskEntry::decode(&proposal.bytes)? {
                 TaskEntry::Stop { task } => drop(self.runs.remove(&task)),
                 TaskEntry::Resets(_) | TaskEntry::Resume { .. } | TaskEntry::Forget(_) => {}
+                TaskEntry::Time(entry) => {
+                    self.clock = entry.clock;
+                    self.time.adjust(&entry);
+                }
                 TaskEntry::Start { run, .. } => {
                     let run = Run::decode(&run)?;
                     let id = Definition::decode(&run.definition)?.id;
@@ -272,7 +280,8 @@ impl LeaderState {
                 }
             },
             kind::TICK | kind::ANSWER => {
-                self.clock = AuxiliaryEntry::decode(proposal.kind, &proposal.bytes)?.clock()
+                self.clock = AuxiliaryEntry::decode(proposal.kind, &proposal.bytes)?.clock();
+                self.time.advance(self.clock);
             }
             _ => {}
         }

@@ -2,11 +2,12 @@
 
 use crate::changes::Changes;
 use crate::pending_calls::PendingCalls;
-use crate::saved::{CLOCK, LOOPBACK, POSITION, SavedShard, TAKEN, prefix};
+use crate::saved::{CLOCK, LOOPBACK, POSITION, SavedShard, TAKEN, TIME, prefix};
 use crate::taken::{LastWrites, loopback_number, loopback_sender};
 use crate::tasks::Tasks;
+use crate::timekeeper::ShardTime;
 use jiff::tz::TimeZone;
-use model::{Identity, Name, Time};
+use model::{Identity, Name};
 use pipeline::checkpoint::SavedTask;
 use pipeline::node::{Call, Write};
 use pipeline::reshard::heir;
@@ -37,10 +38,12 @@ pub fn reshard(
     let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None).with_lifetimes(lifetimes);
     let mut batch = Batch::new();
     let mut unfinished = UnfinishedWork::default();
-    let mut clock = 0;
+    let mut clock = 0_i64;
+    let mut time = ShardTime::default();
     for number in 0..from {
-        let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
-        clock = saved.map_or(0, Time::from_be_bytes).max(clock);
+        let saved = SavedShard::new(state, number);
+        clock = saved.clock()?.max(clock);
+        time = std::cmp::max_by_key(time, saved.time()?, |time| time.now);
     }
 
     let mut shards: Vec<Shard> = (0..to).map(|number| empty(number, to)).collect();
@@ -49,7 +52,7 @@ pub fn reshard(
         let mut shard = empty(number, from);
         shard.load(&saved, &mut |saved: &SavedTask| tasks.build_or_log(&saved.definition))?;
         unfinished.load(&saved, &shard)?;
-        for task in shard.move_into(&mut shards, clock) {
+        for task in shard.move_into(&mut shards, time.now) {
             tracing::warn!(%task, shard = number, "the task changed during the backup; its groups of this shard are reset");
         }
         batch.delete_prefix(Family::Checkpoints, prefix(number));
@@ -63,6 +66,9 @@ pub fn reshard(
         shard.save(&mut changes);
         changes.set(POSITION, position.encode());
         changes.set(CLOCK, clock.to_be_bytes().to_vec());
+        if time.lead.is_some() {
+            changes.set(TIME, postcard::to_allocvec(&time)?);
+        }
         calls.remove(&number).unwrap_or_default().save(&mut changes);
         changes.set(LOOPBACK, postcard::to_allocvec(&writes.remove(&number).unwrap_or_default())?);
         batch.append(changes.into_batch(number));

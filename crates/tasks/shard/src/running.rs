@@ -3,13 +3,14 @@
 use crate::backfill::{Source, is_share, take_overtaken};
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
-use crate::definition::Run;
+use crate::definition::{Definition, Run};
 use crate::entry::{self, AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, kind};
 use crate::pending_calls::PendingCalls;
-use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN};
+use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN, TIME};
 use crate::schedule::Schedule;
 use crate::taken::{FREE_SERIES, LastWrites, loopback_number};
 use crate::tasks::Tasks;
+use crate::timekeeper::ShardTime;
 use crate::world::{Checkpoint, World, publish};
 use model::codec::Decoder;
 use model::{Identity, Time};
@@ -46,6 +47,7 @@ pub struct RunningShard {
     saved: u64,
     /// The clock of the last entry that had one; 0 before the first.
     pub clock: Time,
+    pub time: ShardTime,
     pub taken: LastWrites,
     pub chain: Chain,
     decoder: Decoder,
@@ -80,6 +82,7 @@ impl RunningShard {
             saved: position.id.index,
             position,
             clock: 0,
+            time: ShardTime::default(),
             taken: LastWrites::default(),
             chain: Chain::default(),
             decoder: Decoder::new(),
@@ -149,7 +152,7 @@ impl RunningShard {
             "the server crashed {times} times while this task was running: it was quarantined so that \
              everything else can continue; fix its script, or give the server more memory"
         );
-        self.shard.set_aside(&id, Failure { why, since: self.clock });
+        self.shard.set_aside(&id, Failure { why, since: self.time.now });
         self.report_failures();
     }
 
@@ -224,6 +227,7 @@ impl RunningShard {
                 }
 
                 self.clock = entry.clock;
+                entry.clock = self.time.advance(self.clock);
                 if entry.points() > POINTS_PER_PART || Source::of_entry(&entry).is_some() {
                     self.apply_in_parts(index, entry, cx.world, effects);
                 } else {
@@ -276,7 +280,7 @@ impl RunningShard {
                 self.marks.done(self.number);
                 self.note_revisions(effects);
                 publish(world, effects);
-                self.marks.begin(self.number, index, clock);
+                self.marks.begin(self.number, index, self.clock);
             }
         }
     }
@@ -306,12 +310,20 @@ impl RunningShard {
         match change {
             TaskEntry::Stop { task } => {
                 let revision = self.revision(&task);
-                self.shard.finish(index, self.clock, &task, effects);
+                self.shard.remember_watched(&task, self.time.now);
+                self.shard.finish(index, self.time.now, &task, effects);
                 effects.revisions.resize(effects.events.len(), revision);
             }
             TaskEntry::Resets(by_task) => self.shard.set_resets(by_task),
             TaskEntry::Resume { gap } => self.shard.resume(gap),
-            TaskEntry::Forget(selector) => self.shard.forget_groups(&selector),
+            TaskEntry::Forget(selector) => self.shard.forget_groups(&selector, self.time.now),
+            TaskEntry::Time(entry) => {
+                self.clock = entry.clock;
+                self.shard.skip_gap(self.time.adjust(&entry));
+                if entry.incomplete > 0 {
+                    self.shard.resume(entry.incomplete);
+                }
+            }
             TaskEntry::Start { run, restored, sources } => {
                 let Some(task) = tasks.build_or_log(&run) else { return };
                 let id = task.id.clone();
@@ -319,10 +331,18 @@ impl RunningShard {
 
                 let since = |run: &[u8]| Run::decode(run).ok().map(|run| run.since);
                 if self.shard.definition(&id).is_some_and(|before| since(before) != since(&run)) {
-                    self.shard.finish(index, self.clock, &id, effects);
+                    self.shard.remember_watched(&id, self.time.now);
+                    self.shard.finish(index, self.time.now, &id, effects);
                 }
 
-                self.shard.reload((index, self.clock), task, run.into(), restored, effects);
+                let definition = Run::decode(&run).and_then(|run| Definition::decode(&run.definition));
+                self.shard.reload((index, self.time.now), task, run.into(), restored, effects);
+                if definition.is_ok_and(|definition| definition.keeps_watched) {
+                    self.shard.recall_watched(&id, self.time.now);
+                } else {
+                    self.shard.discard_watched(&id);
+                }
+
                 effects.revisions.resize(effects.events.len(), revision);
                 for (node, content) in sources {
                     self.shard.set_source(&id, &node, content);
@@ -344,10 +364,11 @@ impl RunningShard {
 
     fn apply_auxiliary(&mut self, index: u64, entry: AuxiliaryEntry, effects: &mut Effects) {
         self.clock = entry.clock();
+        let now = self.time.advance(self.clock);
         match entry {
             AuxiliaryEntry::Tick(tick) => {
                 let before = self.shard.groups();
-                self.shard.tick(index, tick.clock, tick.idle, effects);
+                self.shard.tick(index, now, tick.idle, effects);
                 if let Some(idle) = tick.idle {
                     let groups = before.saturating_sub(self.shard.groups());
                     let idle = Duration::from_nanos(idle.unsigned_abs());
@@ -363,7 +384,7 @@ impl RunningShard {
                 if response.answer.last {
                     self.pending_calls.remove(response.answer.call);
                 }
-                self.shard.apply_response(index, response.clock, &response.answer, effects);
+                self.shard.apply_response(index, now, &response.answer, effects);
             }
         }
     }
@@ -387,6 +408,9 @@ impl RunningShard {
         self.shard.save_changes(&mut changes, are_summaries_due);
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
+        if self.time.lead.is_some() {
+            changes.set(TIME, postcard::to_allocvec(&self.time).expect("plain values always encode"));
+        }
 
         let taken = postcard::to_allocvec(&(&self.taken, self.chain)).expect("plain values always encode");
         changes.set(TAKEN, taken);

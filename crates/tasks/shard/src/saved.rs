@@ -1,5 +1,7 @@
 //! The checkpoint of a shard in the store: the pipeline's state, plus the keys below.
 
+use crate::timekeeper::ShardTime;
+use model::Time;
 use pipeline::checkpoint::{self, Source};
 use std::ops::ControlFlow;
 use store::{Family, State};
@@ -9,6 +11,9 @@ pub const POSITION: &[u8] = b"p";
 
 /// Key of the clock of that entry. No later entry may have an earlier one.
 pub const CLOCK: &[u8] = b"c";
+
+/// Key of the [`ShardTime`], once the log has had a time entry.
+pub const TIME: &[u8] = b"k";
 
 /// Key of the last writes of all senders, and of the chain of the leader.
 pub const TAKEN: &[u8] = b"o";
@@ -34,6 +39,18 @@ impl<'a> SavedShard<'a> {
 
     pub fn value(&self, key: &[u8]) -> store::Result<Option<Vec<u8>>> {
         self.state.get(Family::Checkpoints, &[&self.prefix, key].concat())
+    }
+
+    /// The clock of its last entry; 0 without a checkpoint.
+    pub fn clock(&self) -> store::Result<Time> {
+        Ok(self.value(CLOCK)?.and_then(|bytes| bytes.try_into().ok()).map_or(0, Time::from_be_bytes))
+    }
+
+    pub fn time(&self) -> Result<ShardTime, Box<dyn std::error::Error>> {
+        match self.value(TIME)? {
+            Some(bytes) => Ok(postcard::from_bytes(&bytes)?),
+            None => Ok(ShardTime { now: self.clock()?, lead: None }),
+        }
     }
 
     /// The last entry that it contains. `None` without a checkpoint.

@@ -91,6 +91,11 @@ impl Sequencer {
         }
     }
 
+    /// The clock of the last entry.
+    pub fn clock(&self) -> Time {
+        self.clock
+    }
+
     /// The clock of the next entry without points.
     pub fn tick(&mut self, clock: Time) -> Time {
         self.clock = clock.max(self.clock + 1);

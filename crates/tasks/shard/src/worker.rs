@@ -169,8 +169,8 @@ impl Core {
             }
             Job::Oldest { shard, part, reply } => {
                 let running = self.shards.get(&shard);
-                let _ =
-                    reply.send(running.and_then(|running| running.shard.oldest(crate::clock::wall(), part)));
+                let _ = reply
+                    .send(running.and_then(|running| running.shard.oldest(self.recovery.clock.wall(), part)));
             }
             Job::Checkpoint { shard, interval, waiting } => {
                 self.checkpoint(shard, interval, waiting.as_ref())

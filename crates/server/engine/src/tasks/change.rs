@@ -154,10 +154,16 @@ impl Engine {
     }
 
     /// Changes a task. As in Kapacitor, a running task keeps its old script until it is enabled again.
-    pub async fn update_task(
+    pub async fn update_task(&self, id: &str, change: TaskChange) -> Result<Arc<catalog::Task>, TaskError> {
+        self.update_task_after(id, change, PreviousRun::Disabled).await
+    }
+
+    /// Like [`Self::update_task`]. If the task starts, it takes over `previous`.
+    pub(super) async fn update_task_after(
         &self,
         id: &str,
         mut change: TaskChange,
+        previous: PreviousRun<'_>,
     ) -> Result<Arc<catalog::Task>, TaskError> {
         if change.status == Some(Status::Enabled) {
             self.last_run_ended(id).await;
@@ -214,7 +220,9 @@ impl Engine {
 
         let starts = task.status == Status::Enabled && (stops || before.status == Status::Disabled || !runs);
         if starts {
-            self.start_task(&task, PreviousRun::Nothing).await?;
+            // Otherwise an earlier run with this id was that of a deleted task.
+            let has_run = before.last_enabled.is_some() && !renamed;
+            self.start_task(&task, if has_run { previous } else { PreviousRun::Nothing }).await?;
         } else if task.status == Status::Disabled && !task.error.is_empty() {
             self.propose(Command::SetTaskError { id: task.id.clone(), error: String::new() }).await?;
         }

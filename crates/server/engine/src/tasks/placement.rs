@@ -16,9 +16,10 @@ impl Engine {
         definition: &mut Definition,
         before: &PreviousRun<'_>,
     ) -> Result<Arc<Task>, TaskError> {
+        definition.keeps_watched = matches!(before, PreviousRun::Disabled) && self.catalog().has_version_5();
         let running = self.host.router.task(&definition.id);
         let before = match before {
-            PreviousRun::Nothing => None,
+            PreviousRun::Nothing | PreviousRun::Disabled => None,
             PreviousRun::Same => running.as_deref(),
             PreviousRun::Defined(before) => Some(*before),
         };

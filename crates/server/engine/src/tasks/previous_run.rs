@@ -8,6 +8,8 @@ use shard::definition::DefinitionError;
 pub enum PreviousRun<'a> {
     /// None: all nodes begin with empty state.
     Nothing,
+    /// One that was disabled. If that was within a minute, deadmen keep the groups that were reporting.
+    Disabled,
     /// One of the same definition, if there is one.
     Same,
     /// One of this definition.

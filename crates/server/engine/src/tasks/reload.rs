@@ -38,7 +38,8 @@ impl Engine {
             drop(guard);
             let status = |status| TaskChange { status: Some(status), ..TaskChange::default() };
             self.update_task(id, status(Status::Disabled)).await?;
-            self.update_task(id, status(Status::Enabled)).await?;
+            let previous = if reset { PreviousRun::Nothing } else { PreviousRun::Disabled };
+            self.update_task_after(id, status(Status::Enabled), previous).await?;
             let now = self.host.router.task(id);
             return Ok(now
                 .map(|now| ReloadSummary::of(&now, &vec![None; now.names.len()]))

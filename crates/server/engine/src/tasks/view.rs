@@ -64,6 +64,7 @@ pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definiti
         functions,
         locality: None,
         placement: None,
+        keeps_watched: false,
     }
 }
 

@@ -1,12 +1,17 @@
 //! A deadman judges only the time and the hosts that it has observed.
 
 use super::stage::{HOSTS, Scene};
+use catalog::Status;
+use engine::TaskChange;
 use engine::clock::wall;
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK};
 use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(4);
+
+/// Two hours, and a part of an interval.
+const CLOCK_ERROR: i64 = 7_201_000_000_000;
 
 async fn open(members: u64) -> Scene {
     let scene = Scene::open(members).await;
@@ -139,6 +144,105 @@ fn a_quick_restart_does_not_postpone_a_long_deadman_without_traffic() {
 
         sleep(Duration::from_secs(110)).await;
         assert_eq!(notified(&scene), ["job CRITICAL"]);
+        scene.story.close().await;
+    });
+}
+
+fn set_clocks(scene: &mut Scene, offset: i64) {
+    for member in &mut scene.story.members {
+        member.set_clock(offset);
+    }
+}
+
+/// Adds a task whose alerts fire until their hosts have been silent for two intervals.
+async fn define_expiring(scene: &Scene) {
+    let id = r#"{{ index .Tags "host" }}"#;
+    let url = scene.story.receivers.url("expiring");
+    let script = format!(
+        "stream|from().measurement('beat').groupBy('host').groupTTL(8s)\
+         |alert().crit(lambda: TRUE).resolveOnExpiry().id('{id}').stateChangesOnly().post('{url}')"
+    );
+    scene.story.define_task("expiring", &script).await.unwrap();
+}
+
+/// Checks that the host `dies` is reported and expires when it falls silent now, and that nothing else has happened.
+async fn assert_timers_work(scene: &Scene) {
+    assert_eq!(notified(scene), [""; 0]);
+    beat(scene, &[], &[]).await;
+    assert_eq!(notified(scene), ["dies CRITICAL"]);
+    assert_eq!(scene.story.receivers.changes("expiring", "dies"), [CRITICAL, OK]);
+    assert_eq!(scene.story.receivers.changes("expiring", HOSTS[0]), [CRITICAL]);
+}
+
+#[test]
+fn a_step_of_the_clock_neither_fires_nor_blinds_a_timer() {
+    super::scene(async || {
+        for (members, error) in [(1, CLOCK_ERROR), (1, -CLOCK_ERROR), (3, CLOCK_ERROR)] {
+            let mut scene = open(members).await;
+            define_expiring(&scene).await;
+            for offset in [0, error, 0] {
+                set_clocks(&mut scene, offset);
+                beat(&scene, &["dies"], &[]).await;
+            }
+            assert_timers_work(&scene).await;
+            scene.story.close().await;
+        }
+    });
+}
+
+#[test]
+fn downtime_and_a_boot_with_a_wrong_clock_count_toward_no_timer() {
+    super::scene(async || {
+        let mut scene = open(1).await;
+        define_expiring(&scene).await;
+        beat(&scene, &["dies"], &[]).await;
+        for offset in [0, CLOCK_ERROR, 0] {
+            scene.kill(1).await;
+            sleep(INTERVAL * 4).await;
+            set_clocks(&mut scene, offset);
+            scene.start(1).await;
+            beat(&scene, &["dies"], &[]).await;
+        }
+        assert_timers_work(&scene).await;
+        scene.story.close().await;
+    });
+}
+
+async fn set_status(scene: &Scene, status: Status) {
+    let change = TaskChange { status: Some(status), ..TaskChange::default() };
+    let changed =
+        scene.on(1, move |engine| async move { engine.update_task("deadman", change).await.is_ok() });
+    assert!(changed.await);
+}
+
+#[test]
+fn a_task_that_is_enabled_within_a_minute_reports_the_hosts_that_stopped_meanwhile() {
+    super::scene(async || {
+        let cases: [(u64, &[&str]); 2] = [(50, &["dies CRITICAL"]), (70, &[])];
+        for (seconds, expected) in cases {
+            let mut scene = open(1).await;
+            beat(&scene, &["dies"], &[]).await;
+            set_status(&scene, Status::Disabled).await;
+            scene.story.members[0].stop().await;
+            scene.start(1).await;
+
+            sleep(Duration::from_secs(seconds)).await;
+            set_status(&scene, Status::Enabled).await;
+            beat(&scene, &[], &[]).await;
+            assert_eq!(notified(&scene), expected);
+            scene.story.close().await;
+        }
+    });
+}
+
+#[test]
+fn a_reset_forgets_the_watched_hosts() {
+    super::scene(async || {
+        let scene = open(1).await;
+        beat(&scene, &["dies"], &[]).await;
+        assert!(scene.on(1, async |engine| engine.reload_task("deadman", true).await.is_ok()).await);
+        beat(&scene, &[], &[]).await;
+        assert_eq!(notified(&scene), [""; 0]);
         scene.story.close().await;
     });
 }

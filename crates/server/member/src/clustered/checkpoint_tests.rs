@@ -89,7 +89,8 @@ impl Leader {
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
         let directory = Directory::default();
         let runs = BTreeMap::new();
-        let led = LeaderState { directory, taken: LastWrites::default(), runs, clock: 0 };
+        let led =
+            LeaderState { directory, taken: LastWrites::default(), runs, clock: 0, time: Default::default() };
         self.replica.intake.open(self.replica.journal.clone(), term, led, Quota::new(usize::MAX));
     }
 

@@ -135,6 +135,11 @@ impl Journal for GroupJournal {
         self.0.propose_in(term, proposal).boxed()
     }
 
+    fn is_available(&self) -> bool {
+        let status = self.0.status();
+        status.confirmed_leader().is_some() && status.stalled.is_none()
+    }
+
     /// Replicates the checkpoint to all members of the group.
     fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, Failure>> {
         let changes = std::mem::take(&mut checkpoint.changes);

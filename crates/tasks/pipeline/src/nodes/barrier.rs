@@ -8,6 +8,7 @@
 use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, Timeliness};
+use crate::observed::Gap;
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -253,6 +254,25 @@ impl Node for Operator {
         }
 
         if passed.is_empty() { Vec::new() } else { vec![Flow::Marks(passed)] }
+    }
+
+    fn skip_gap(&self, states: &mut States<GroupTimer>, gap: Gap) {
+        gap.keep_tick(states);
+        let delay = match self.timer {
+            Timer::Idle(_) => gap.length(),
+            Timer::Period(_) => gap.step,
+        };
+
+        for group in states.used() {
+            let state = states.get(group);
+            if state.deadline != Time::MAX {
+                state.deadline = state.deadline.saturating_add(delay).min(self.start(gap.now));
+            }
+
+            // A barrier in the future would drop all points until then.
+            state.last = gap.corrected(state.last);
+            state.barrier = gap.corrected(state.barrier);
+        }
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<GroupTimer>) -> Vec<Flow> {

@@ -58,6 +58,23 @@ impl Definition for Derivative {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct PreviousPoint(Option<(Time, f64)>);
 
+impl PreviousPoint {
+    pub(crate) fn zero_at(time: Time) -> PreviousPoint {
+        PreviousPoint(Some((time, 0.0)))
+    }
+
+    pub(crate) fn time(&self) -> Option<Time> {
+        self.0.map(|(time, _)| time)
+    }
+
+    /// Leaves this many nanoseconds out of the next rate.
+    pub(crate) fn shift(&mut self, by: i64) {
+        if let Some((time, _)) = &mut self.0 {
+            *time = time.saturating_add(by);
+        }
+    }
+}
+
 impl Node for Derivative {
     type State = PreviousPoint;
 

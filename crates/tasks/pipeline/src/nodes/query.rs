@@ -3,6 +3,7 @@
 //! The query is a call of the shard, and the rows come back as entries of its log. So each run is made once, also when
 //! the server restarts or another member takes over meanwhile.
 
+pub(crate) mod progress;
 pub mod response;
 pub mod runs;
 pub mod schedule;

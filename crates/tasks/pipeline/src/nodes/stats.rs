@@ -13,8 +13,9 @@ use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::group::Group;
 use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, TimeOrder};
+use crate::observed::{Gap, Withheld};
 use crate::properties;
-use crate::state::{AnyStates, States};
+use crate::state::{AnyStates, States, Trailer};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -79,6 +80,14 @@ pub(crate) fn is_count(origin: &Origin) -> bool {
     origin.db.is_empty() && &*origin.name == MEASUREMENT
 }
 
+/// The group that stands for the whole task, while the node has no groups or cannot judge them.
+pub(crate) fn placeholder() -> Group {
+    Group { tags: TagSet::empty(), name: None }
+}
+
+/// The first count after a point includes that point. The second shows that the group is silent.
+const COUNTS_UNTIL_SILENT: u8 = 2;
+
 /// Number of points sent to a group. Points in batches are counted one by one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct PointCount {
@@ -87,6 +96,25 @@ pub struct PointCount {
     /// The index of the last entry with a point of the group. Only an isolated member looks at it, and resets it at each count.
     #[serde(skip)]
     entry: u64,
+    /// The counts since the last point, up to [`COUNTS_UNTIL_SILENT`]. The trailer has it.
+    #[serde(skip)]
+    counts: u8,
+}
+
+impl PointCount {
+    pub(crate) fn is_reporting(&self) -> bool {
+        self.counts < COUNTS_UNTIL_SILENT
+    }
+}
+
+/// Changes the counts since the last point of all groups that are not silent yet.
+fn update_reporting(states: &mut States<PointCount>, update: impl Fn(u8) -> u8) {
+    for group in states.used() {
+        if states.peek(group).is_some_and(PointCount::is_reporting) {
+            let state = states.get(group);
+            state.counts = update(state.counts);
+        }
+    }
 }
 
 /// Counts points that reached the source of the task, which has neither groups nor an operator. `group` is
@@ -122,6 +150,7 @@ fn add(states: &mut States<PointCount>, group: u32, points: i64, entry: u64) {
     sent.emitted = sent.emitted.wrapping_add(points);
     if points > 0 {
         sent.entry = entry;
+        sent.counts = 0;
     }
 }
 
@@ -129,6 +158,16 @@ impl Node for Stats {
     type State = PointCount;
 
     const TIMED: bool = true;
+
+    const TRAILER: Option<Trailer<PointCount>> = Some(Trailer {
+        write: |states| states.iter().map(|state| state.counts).collect(),
+        read: |states, bytes| {
+            for (state, counts) in states.iter_mut().zip(bytes) {
+                state.counts = *counts;
+            }
+            Ok(())
+        },
+    });
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, inputs: &mut [Message]) -> Message {
         match &inputs[0] {
@@ -180,8 +219,10 @@ impl Node for Stats {
                 states.set_due(Time::MAX);
                 return Vec::new();
             }
-            let from = if self.align { go_truncate(now, self.interval) } else { now };
-            states.set_due(from.saturating_add(self.interval));
+
+            // The next count is only a base, and shows no silence.
+            update_reporting(states, |_| 0);
+            states.set_due(self.time_of_count(now).saturating_add(self.interval));
             return Vec::new();
         }
 
@@ -189,21 +230,57 @@ impl Node for Stats {
         let missed = now.saturating_sub(due) / self.interval;
         states.set_due(due.saturating_add(missed.saturating_add(1).saturating_mul(self.interval)));
 
-        let time = if self.align { go_truncate(now, self.interval) } else { now };
+        let time = self.time_of_count(now);
         self.points(cx, states, time).map(|run| Flow::Data(Message::Stream(run))).into_iter().collect()
+    }
+
+    fn skip_gap(&self, states: &mut States<PointCount>, gap: Gap) {
+        if gap.step == 0 || matches!(states.due(), Time::MIN | Time::MAX) {
+            return;
+        }
+
+        let mut due = states.due().saturating_add(gap.step);
+        if self.align {
+            // The first boundary that does not cut the interval short.
+            let earliest = due.saturating_sub(self.tolerance());
+            due = go_truncate(earliest, self.interval).saturating_add(self.interval);
+        }
+        states.set_due(due);
     }
 }
 
 impl Stats {
+    pub(crate) fn interval(&self) -> i64 {
+        self.interval
+    }
+
+    /// The timestamp of a count that is taken now.
+    pub(crate) fn time_of_count(&self, now: Time) -> Time {
+        if self.align { go_truncate(now, self.interval) } else { now }
+    }
+
+    /// The nanoseconds that an interval may lack.
+    fn tolerance(&self) -> i64 {
+        self.interval / 10
+    }
+
     /// Whether a time without observation is long enough to distort a count. Shorter ones must not keep postponing a deadman
     /// with a long interval.
     pub(crate) fn is_distorted_by(&self, gap: i64) -> bool {
-        gap >= self.interval / 10
+        gap >= self.tolerance()
     }
 
     /// One point for each group that this member can judge, or a single zero if there are no groups.
     fn points(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, time: Time) -> Option<Run> {
-        let judged = isolated::judged(self, cx, states)?;
+        let withheld = cx.observation.and_then(|observation| observation.withheld.get(cx.name)).copied();
+        let judged = match withheld {
+            Some(Withheld::TooEarly) => return None,
+            Some(Withheld::QueriesFail) => Vec::new(),
+            None => {
+                update_reporting(states, |counts| counts + 1);
+                isolated::judged(self, cx, states)?
+            }
+        };
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: MEASUREMENT.into() });
 
         // Sorted, so that the order does not depend on how the points came in.
@@ -225,8 +302,7 @@ impl Stats {
         }
 
         if groups.is_empty() {
-            let group = Group { tags: TagSet::empty(), name: None };
-            groups.push(cx.spaces[cx.space_out].intern(group));
+            groups.push(cx.spaces[cx.space_out].intern(placeholder()));
             tags.push(TagSet::empty());
             emitted.push(0);
         }

@@ -19,6 +19,7 @@ use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
 use crate::merge::order::InOrder;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, TimeOrder};
+use crate::observed::Gap;
 use crate::properties;
 use crate::state::{GroupState, States};
 use hashbrown::HashMap;
@@ -254,6 +255,11 @@ impl<E: Edge> Node for Operator<E> {
         let flows = self.flows(cx, state, released);
         states.wake_by(due);
         flows
+    }
+
+    fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {
+        gap.keep_tick(states);
+        self.state(states).queues.skip_gap(gap);
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>) -> Vec<Flow> {

@@ -4,7 +4,7 @@
 //! Keys, all within the shard's own key space:
 //! `m` the outline · `s` chunk · `g` space chunk · `l` space chunk (when its groups were last seen) ·
 //! `t` task · `n` task 0 node chunk · `h` task 0 node group (the trace of an alert, or a chunk of a summary) ·
-//! `r` chunk (when points of its series arrived). The crate `shard` uses `a`, `c`, `o`, `p` and `w` beside these.
+//! `r` chunk (when points of its series arrived) · `v` the observation. The crate `shard` uses `a`, `c`, `k`, `o`, `p` and `w` beside these.
 
 use super::Shard;
 use crate::group::GroupBy;
@@ -18,6 +18,8 @@ use std::sync::Arc;
 const CHUNK: usize = 256;
 
 pub(super) const ARRIVALS: &[u8] = b"r";
+
+const OBSERVATION: &[u8] = b"v";
 
 /// What is added to the number of a node in the keys of its summary.
 pub(super) const FIRST_SUMMARY: u32 = 1 << 31;
@@ -180,6 +182,12 @@ impl Shard {
         self.save_series(sink);
         self.save_arrivals(sink, are_summaries_due);
         self.save_groups(sink);
+        if let Some(observation) = &mut self.observation
+            && !observation.is_saved
+        {
+            observation.is_saved = true;
+            sink.put(OBSERVATION.to_vec(), encode(&*observation));
+        }
 
         for running in self.tasks.iter_mut() {
             let id = running.task.id.clone();
@@ -249,6 +257,11 @@ impl Shard {
         build: &mut dyn FnMut(&SavedTask) -> Option<Arc<Task>>,
     ) -> Result<(), Error> {
         self.load_series(source)?;
+        source.scan(OBSERVATION, &mut |key, value| {
+            self.observation = Some(decode(key, value)?);
+            Ok(())
+        })?;
+
         let mut outline = Outline { spaces: Vec::new(), sweep: Time::MAX };
         let mut has_stale_summaries = false;
         source.scan(b"m", &mut |key, value| {

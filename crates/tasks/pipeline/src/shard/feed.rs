@@ -52,11 +52,7 @@ impl Shard {
         }
 
         let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
-        for space in &mut self.spaces {
-            if let Some(idle) = &mut space.idle {
-                idle.set_now(entry.clock);
-            }
-        }
+        self.set_idle_clock(entry.clock);
 
         for wanted in wanted.chunk_by(|a, b| a.slot == b.slot) {
             self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
@@ -110,6 +106,7 @@ impl Shard {
             stopwatch: if self.entries.is_multiple_of(TIMED_EVERY) { self.stopwatch } else { None },
             touches: true,
             timeliness: self.timeliness,
+            observation: self.observation.as_ref(),
             allowance,
             points: crate::memory::Points::default(),
         };

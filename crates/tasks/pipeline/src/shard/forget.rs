@@ -2,24 +2,12 @@
 
 use super::Shard;
 use crate::group::Group;
-use model::{Name, TagSet};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct GroupSelector {
-    /// In all tasks, the groups that have all of these tags. Without tags it selects none.
-    pub having: TagSet,
-    /// By task, the groups with exactly these tags.
-    pub exact: BTreeMap<Name, BTreeSet<TagSet>>,
-}
+use crate::observed::GroupSelector;
+use model::{TagSet, Time};
 
 impl Shard {
-    pub fn forget_groups(&mut self, selector: &GroupSelector) {
-        let GroupSelector { having, exact } = selector;
-        let has_tags = |tags: &TagSet| {
-            !having.is_empty() && having.iter().all(|(tag, value)| tags.get(tag) == Some(value))
-        };
+    pub fn forget_groups(&mut self, selector: &GroupSelector, now: Time) {
+        self.retire(selector, now);
 
         let mut forgotten = Vec::new();
         for (space, table) in self.spaces.iter().enumerate() {
@@ -32,10 +20,11 @@ impl Shard {
                     .map(|(number, _)| *number)
                     .collect()
             };
-            let of_all = select(&has_tags);
+            let of_all = select(&|tags| selector.selects_in_all_tasks(tags));
 
             for running in self.tasks.iter_mut() {
-                let own = exact
+                let own = selector
+                    .exact
                     .get(&running.task.id)
                     .map(|own| select(&|tags| !tags.is_empty() && own.contains(tags)));
                 running.forget(space, &of_all, self.number);

@@ -50,7 +50,7 @@ impl RunningTask {
     }
 
     /// True if some node has a state for the group.
-    fn holds(&self, space: usize, group: u32) -> bool {
+    pub(super) fn holds(&self, space: usize, group: u32) -> bool {
         let nodes = self.task.operators.iter().zip(&self.states).zip(&self.spaces);
         nodes.into_iter().any(|((operator, states), &(input, _))| {
             let by_group = operator.as_ref().is_some_and(|operator| operator.node.by_group());
@@ -82,6 +82,13 @@ impl Shard {
 
     pub fn groups(&self) -> usize {
         self.spaces.iter().map(crate::group::GroupTable::len).sum()
+    }
+
+    /// Sets the time at which groups count as seen when they get points.
+    pub(super) fn set_idle_clock(&mut self, now: Time) {
+        for idle in self.spaces.iter_mut().filter_map(|space| space.idle.as_mut()) {
+            idle.set_now(now);
+        }
     }
 
     /// Ends expired groups, and sets the time of the next search.

@@ -13,6 +13,15 @@ impl Shard {
     /// Returns the tasks whose state was dropped, because an earlier call has moved another run of them.
     pub fn move_into(mut self, shards: &mut [Shard], clock: Time) -> Vec<Name> {
         self.free_series();
+        if let Some(own) = &self.observation {
+            for shard in shards.iter_mut() {
+                let observation = shard.observation.get_or_insert_default();
+                observation.stopped.extend(own.stopped.clone());
+                // All shards have logged the same ones.
+                observation.retirements.clone_from(&own.retirements);
+            }
+        }
+
         let mut dropped = Vec::new();
         for running in self.tasks.iter_mut() {
             let task = &running.task;

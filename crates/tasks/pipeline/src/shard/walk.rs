@@ -13,6 +13,7 @@ use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
 use crate::node::{Cx, Effects, NodeResponse, Timeliness, Turn};
 use crate::nodes::stats::note_groups;
+use crate::observed::Observation;
 use crate::pieces::Pace;
 use crate::task::{Operator, Task};
 use lambda::Env;
@@ -34,6 +35,7 @@ pub(crate) struct Stage<'a> {
     /// The messages have new points, so their groups are not idle.
     pub touches: bool,
     pub timeliness: Timeliness,
+    pub observation: Option<&'a Observation>,
     /// Memory that the task may still take.
     pub allowance: Allowance,
     /// Points that nodes have emitted.
@@ -75,7 +77,7 @@ impl RunningTask {
         self.timed.iter().map(|&node| self.due_of(node)).min().unwrap_or(Time::MAX)
     }
 
-    fn due_of(&self, node: usize) -> Time {
+    pub(super) fn due_of(&self, node: usize) -> Time {
         self.states[node].as_ref().map_or(Time::MAX, |states| states.due())
     }
 }
@@ -235,6 +237,12 @@ impl Stage<'_> {
             }
         }
 
+        if self.touches {
+            for message in data() {
+                self.touch(running, node, operator, message);
+            }
+        }
+
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The input of a batch task arrives as query responses, so it is counted for the source here.
             running.count_arrived(
@@ -354,6 +362,7 @@ impl Stage<'_> {
             points: &self.points,
             errors: 0,
             timeliness: self.timeliness,
+            observation: self.observation,
         };
         (cx, &mut **running.states[node].as_mut().expect("an operator has states"))
     }
@@ -367,7 +376,10 @@ impl Shard {
     }
 
     pub(crate) fn next_due(&self) -> Time {
-        self.tasks.timed().map(|at| self.tasks[at].due()).fold(self.sweep, Time::min)
+        self.tasks
+            .timed()
+            .map(|at| self.tasks[at].due())
+            .fold(self.sweep.min(self.stopped_tasks_due()), Time::min)
     }
 
     /// Applies a clock tick, an entry of the log with the current time. With `idle` it also ends
@@ -376,6 +388,8 @@ impl Shard {
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         let due: Vec<usize> = self.tasks.timed().filter(|at| self.tasks[*at].due() <= clock).collect();
         for at in due {
+            self.discount_failing_queries(at, clock);
+            self.withhold_counts(at, clock);
             self.walk(at, Cause::Tick, clock, &mut identity, effects);
         }
 
@@ -383,9 +397,13 @@ impl Shard {
             self.end_longer_idle(clock, idle);
         }
         if self.sweep <= clock {
+            for at in self.tasks.timed().collect::<Vec<_>>() {
+                self.discount_failing_queries(at, clock);
+            }
             self.sweep(clock, &mut identity, effects);
         }
 
+        self.expire_stopped_tasks(clock);
         self.due = self.next_due();
     }
 
@@ -405,6 +423,7 @@ impl Shard {
         }
         let Some(node) = named else { return };
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
+        self.discount_failing_queries(at, clock);
         self.walk(at, Cause::Response(node, response), clock, &mut identity, effects);
         // A batch task gets all its points this way.
         self.keep_budget(clock);
@@ -473,6 +492,12 @@ impl Shard {
         identity: &mut Identity,
         effects: &mut Effects,
     ) -> Vec<(usize, u32)> {
+        let is_query_response = matches!(cause, Cause::Response(node, _) if self.tasks[at].is_query(node));
+        let touches = is_query_response && self.observation.is_some();
+        if touches {
+            self.set_idle_clock(now);
+        }
+
         let env = self.env(at, now);
         let running = &mut self.tasks[at];
         let task = running.task.clone();
@@ -485,7 +510,8 @@ impl Shard {
             identity,
             effects,
             stopwatch: None,
-            touches: false,
+            touches,
+            observation: self.observation.as_ref(),
             timeliness: Timeliness::Live,
             allowance,
             points: Points::default(),

@@ -29,7 +29,7 @@ impl Setting {
 
 /// The clocks at one moment.
 #[derive(Clone, Copy, Debug)]
-pub struct Reading {
+pub struct WallReading {
     pub machine: Time,
     /// The time that the server uses.
     pub now: Time,
@@ -39,7 +39,7 @@ pub struct Reading {
     elapsed: i64,
 }
 
-impl Reading {
+impl WallReading {
     /// The setting of a clock that shows `time` at this moment.
     pub fn setting_of(&self, time: Time) -> Setting {
         Setting(time.saturating_sub(self.elapsed))
@@ -69,7 +69,7 @@ struct Step {
 }
 
 impl State {
-    fn read(&mut self, system: Time, at: Instant) -> Reading {
+    fn read(&mut self, system: Time, at: Instant) -> WallReading {
         let elapsed = at.duration_since(*self.started.get_or_insert(at)).as_nanos() as i64;
         let time_by = |setting: Setting| setting.0.saturating_add(elapsed);
         let machine = system.saturating_add(self.offset);
@@ -81,7 +81,7 @@ impl State {
 
         let now = time_by(setting);
         let earliest = self.recent_step.map_or(now, |step| now.min(time_by(step.from)));
-        Reading { machine, now, earliest, is_fixed: self.is_fixed, elapsed }
+        WallReading { machine, now, earliest, is_fixed: self.is_fixed, elapsed }
     }
 
     fn set(&mut self, setting: Setting, at: Instant) {
@@ -109,7 +109,7 @@ impl WallClock {
         self.0.lock().offset = offset;
     }
 
-    pub fn read(&self) -> Reading {
+    pub fn read(&self) -> WallReading {
         self.0.lock().read(system_time(), Instant::now())
     }
 

@@ -23,7 +23,7 @@ const LABEL_BYTES_MAX: usize = 8 << 10;
 
 const ANNOTATION_BYTES_MAX: usize = 64 << 10;
 
-/// When a request has arrived: see [`engine::clock::Reading`].
+/// When a request has arrived: see [`engine::clock::WallReading`].
 #[derive(Clone, Copy)]
 struct Arrival {
     now: Time,

@@ -6,6 +6,7 @@ use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
 use crate::endpoint::EndpointRow;
 use crate::node::{Cx, LatestRequest, LiveRequest, Node};
+use crate::observed::Gap;
 use crate::reshard::Targets;
 use crate::state::{States, Trailer};
 use model::{Event, Time};
@@ -36,6 +37,10 @@ impl Node for InhibitingOperator {
 
     fn show(&self, states: &States<Memory>) -> Vec<EndpointRow> {
         Node::show(&self.0, states)
+    }
+
+    fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {
+        Node::skip_gap(&self.0, states, gap);
     }
 
     fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {

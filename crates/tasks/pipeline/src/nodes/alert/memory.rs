@@ -7,6 +7,7 @@ use super::levels::SLOTS;
 use super::suppressed::{Search, SuppressedPoint};
 use super::timeline::{SeriesTiming, Timeline};
 use super::warm_up::WarmUp;
+use crate::observed::Gap;
 use crate::state::{AnyStates, States, Trailer};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -259,6 +260,12 @@ impl Memory {
             self.first = Some(t);
         }
         self.duration(t)
+    }
+
+    /// Corrects the times of events that a clock which was ahead has stamped.
+    pub fn correct_times(&mut self, gap: Gap) {
+        self.first = self.first.map(|time| gap.corrected(time));
+        self.last = self.last.map(|time| gap.corrected(time));
     }
 
     /// Time since the alert left OK, nanoseconds.

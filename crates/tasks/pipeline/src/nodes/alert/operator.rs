@@ -27,6 +27,7 @@ use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::EndpointRow;
 use crate::lookback::Lookback;
 use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
+use crate::observed::Gap;
 use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
@@ -192,6 +193,14 @@ impl Node for Operator {
         self.forget_marked(cx, states, &marks);
         self.release_inhibited(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
+    }
+
+    fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {
+        if gap.step < 0 {
+            for group in states.used() {
+                states.get(group).correct_times(gap);
+            }
+        }
     }
 
     fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {

@@ -9,6 +9,7 @@ use super::sets::Set;
 use crate::edge::{Batch, Flow, Mark, Message};
 use crate::merge::order::InOrder;
 use crate::node::{Cx, Node};
+use crate::observed::Gap;
 use crate::state::States;
 use model::{Column, Field, Name, OriginColumn, Rows, TagColumn, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -106,6 +107,10 @@ impl Node for BatchOperator {
         self.rules.mark(cx, states, input, &marks, |cx, set, group| out.extend(self.join(cx, set, group, 0)));
         let data = (!out.is_empty()).then(|| Message::Batches(out).into());
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
+    }
+
+    fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {
+        self.rules.skip_gap(states, gap);
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<State<HeldBatch>>) -> Vec<Flow> {

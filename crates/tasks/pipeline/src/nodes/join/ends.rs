@@ -6,6 +6,7 @@ use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::{Set, Sets};
 use crate::edge::Mark;
 use crate::node::Cx;
+use crate::observed::Gap;
 use crate::state::States;
 use model::Time;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -192,6 +193,22 @@ impl Rules {
     pub(super) fn wake<P: StorablePiece>(&self, cx: &Cx<'_>, states: &mut States<State<P>>) {
         if let Some(timeout) = self.idle_timeout() {
             states.wake_by(cx.now.saturating_add(timeout));
+        }
+    }
+
+    /// Keeps a gap from counting toward the timeout of idle parents.
+    pub(super) fn skip_gap<P: StorablePiece>(&self, states: &mut States<State<P>>, gap: Gap) {
+        if self.idle_timeout().is_none() {
+            return;
+        }
+
+        gap.keep_tick(states);
+        for group in states.used() {
+            let state = states.get(group);
+            state.sets.skip_gap(gap);
+            if let Some(waiting) = &mut state.on {
+                waiting.skip_gap(gap);
+            }
         }
     }
 

@@ -8,6 +8,7 @@
 
 use crate::group::Group;
 use crate::merge::limit::shrink_if_oversized;
+use crate::observed::Gap;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -58,6 +59,15 @@ impl<P> OnBuffer<P> {
 }
 
 impl<P> OnBuffer<P> {
+    pub fn skip_gap(&mut self, gap: Gap) {
+        for (_, arrived) in self.marks.iter_mut().flatten() {
+            *arrived = gap.moved(*arrived);
+        }
+        for arrival in self.general.iter_mut().chain(&mut self.specific) {
+            arrival.now = gap.moved(arrival.now);
+        }
+    }
+
     /// Handles the end of the group at a parent. Drops the buffered points, and forgets the parent's last time.
     /// Returns true if other parents still have one.
     pub fn end_parent(&mut self, source: usize) -> bool {

@@ -6,6 +6,7 @@
 //! set waits behind an older one that is not.
 
 use crate::merge::limit::shrink_if_oversized;
+use crate::observed::Gap;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -56,6 +57,15 @@ impl<P> Set<P> {
 }
 
 impl<P> Sets<P> {
+    pub fn skip_gap(&mut self, gap: Gap) {
+        for head in &mut self.heads {
+            head.heard = gap.moved(head.heard);
+        }
+        for set in &mut self.queue {
+            set.since = gap.moved(set.since);
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }

@@ -11,6 +11,7 @@ use super::sets::Set;
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::merge::order::InOrder;
 use crate::node::{Cx, Node};
+use crate::observed::Gap;
 use crate::state::States;
 use model::{Name, OriginColumn, Rows, TagColumn, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -88,6 +89,10 @@ impl Node for StreamOperator {
         self.rules.mark(cx, states, input, &marks, |_, set, group| joined.take(set, group, 0));
         let data = self.flow(cx, joined);
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
+    }
+
+    fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {
+        self.rules.skip_gap(states, gap);
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<State<Point>>) -> Vec<Flow> {

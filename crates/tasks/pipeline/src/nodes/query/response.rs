@@ -1,7 +1,7 @@
 //! Responses of InfluxDB, as they come back to the node through the log of its shard.
 
 use crate::node::NodeResponse;
-use model::{Column, Name, TagSet, Time};
+use model::{Column, Name, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 
 /// A piece of a response. A large response comes in several entries of the log.
@@ -98,6 +98,20 @@ impl Series {
                 *column = column.gather(&kept);
             }
         }
+    }
+
+    /// Whether the rows show that the series has had a point after `time`. Zeros that follow older rows do not, because `count`
+    /// and `fill(0)` give them for intervals without points.
+    pub(super) fn has_point_after(&self, time: Time) -> bool {
+        let has_older = self.times.iter().any(|at| *at <= time);
+        let is_evidence = |value: Value| match value {
+            Value::Int(number) => number != 0 || !has_older,
+            Value::Float(number) => number != 0.0 || !has_older,
+            _ => true,
+        };
+
+        let mut newer = (0..self.times.len()).filter(|row| self.times[*row] > time);
+        newer.any(|row| self.fields.iter().any(|(_, column)| column.get(row).is_some_and(is_evidence)))
     }
 
     /// Approximate size in memory.

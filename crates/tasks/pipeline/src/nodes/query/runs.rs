@@ -1,12 +1,14 @@
 //! The runs of a query. Each is started on schedule and gets one response, which is emitted as batches.
 
+use super::progress::Progress;
 use super::response::{End, Part, RECORDED, RecordedBatch, Series};
 use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
 use crate::node::needs::PastRuns;
 use crate::node::{Call, Cx, Influx, Node, NodeResponse, Request};
+use crate::observed::Gap;
 use crate::reasons::NodeError;
-use crate::state::States;
+use crate::state::{States, Trailer};
 use jiff::tz::TimeZone;
 use model::{Field, Origin, OriginColumn, Rows, TagColumn, Time};
 use serde::{Deserialize, Serialize};
@@ -45,6 +47,9 @@ pub struct Runs {
     next: Option<Time>,
     /// Those that wait for their responses, in order.
     asked: VecDeque<Run>,
+    /// The trailer has it.
+    #[serde(skip)]
+    pub(crate) progress: Progress,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -93,6 +98,9 @@ impl<Q: QueryTemplate> Runner<Q> {
             series.drop_empty_rows();
             cx.stats.count(BATCHES, 1);
             cx.stats.count(POINTS, series.times.len() as u64);
+            if is_retired(cx, &series) {
+                continue;
+            }
 
             let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: series.name });
             let last = series.times.iter().max().copied();
@@ -116,6 +124,16 @@ impl<Q: QueryTemplate> Runner<Q> {
         let message = if batches.is_empty() { Message::None } else { Message::Batches(batches) };
         vec![message.into()]
     }
+}
+
+/// Whether a series belongs to a retired group, and has had no point since.
+fn is_retired(cx: &Cx<'_>, series: &Series) -> bool {
+    let Some(observation) = cx.observation else { return false };
+    let first = series.times.iter().min().copied().unwrap_or(Time::MIN);
+    let mut in_range = observation.retirements.iter().rev().take_while(|retirement| retirement.at >= first);
+    in_range.any(|retirement| {
+        retirement.selector.selects(cx.task, &series.tags) && !series.has_point_after(retirement.at)
+    })
 }
 
 impl<Q: QueryTemplate> PastRuns for Runner<Q> {
@@ -144,6 +162,19 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
     const TIMED: bool = true;
 
+    const TRAILER: Option<Trailer<Runs>> = Some(Trailer {
+        write: |states| {
+            let progress = states.first().map(|runs| runs.progress).unwrap_or_default();
+            postcard::to_allocvec(&progress).expect("plain values always encode")
+        },
+        read: |states, bytes| {
+            if let Some(runs) = states.first_mut() {
+                runs.progress = postcard::from_bytes(bytes)?;
+            }
+            Ok(())
+        },
+    });
+
     fn feed(&self, _cx: &mut Cx<'_>, _states: &mut States<Runs>, _inputs: &mut [Message]) -> Message {
         Message::None
     }
@@ -157,6 +188,8 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
         let runs = states.get(0);
         let next = match runs.next {
             None => self.schedule.after(cx.now, &cx.env.zone),
+            // Only a clock that was set back causes an early tick.
+            Some(next) if next > cx.now => next.min(self.schedule.after(cx.now, &cx.env.zone)),
             Some(next) => {
                 let mut due = self.schedule.due(next, cx.now, &cx.env.zone, self.catch_up);
                 let capacity =
@@ -166,6 +199,9 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
                 for run in due.runs {
                     runs.asked.push_back(self.start_run(cx, run));
+                }
+                if cx.observation.is_some() {
+                    runs.progress.note_run(cx.now, due.next);
                 }
 
                 if due.missed > 0 {
@@ -178,6 +214,18 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
         runs.next = Some(next);
         states.set_due(next);
         Vec::new()
+    }
+
+    fn skip_gap(&self, states: &mut States<Runs>, gap: Gap) {
+        // Only one shard makes the queries.
+        if states.count() == 0 {
+            return;
+        }
+
+        states.get(0).progress.skip_gap(gap);
+        if gap.step < 0 {
+            states.wake_by(gap.now);
+        }
     }
 
     fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Runs>, response: &NodeResponse) -> Vec<Flow> {
@@ -213,8 +261,14 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
         let ended = match part.end {
             End::More => return Vec::new(),
-            End::Done => runs.asked.remove(at),
+            End::Done => {
+                runs.progress.note_success(cx.now);
+                runs.asked.remove(at)
+            }
             End::Failed(why) => {
+                if cx.observation.is_some() {
+                    runs.progress.note_failure(cx.now);
+                }
                 runs.asked.remove(at);
                 cx.error(1, NodeError::new("error executing query", why));
                 None

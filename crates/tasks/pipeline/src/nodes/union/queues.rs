@@ -11,6 +11,7 @@
 
 use crate::group::Group;
 use crate::merge::limit::shrink_if_oversized;
+use crate::observed::Gap;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -93,6 +94,12 @@ impl Queues {
             }
         }
         any
+    }
+
+    pub fn skip_gap(&mut self, gap: Gap) {
+        for queue in self.0.iter_mut() {
+            queue.heard = queue.heard.map(|heard| gap.moved(heard));
+        }
     }
 
     /// Returns when the first parent that holds something up becomes idle, if it sends nothing until then.

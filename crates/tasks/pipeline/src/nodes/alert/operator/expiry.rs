@@ -97,15 +97,20 @@ impl Operator {
 
         let name = run.rows.name(0).clone();
         let tags = TagSet::empty();
-        let placeholder = Group { tags: tags.clone(), name: None };
+        let placeholder = stats::placeholder();
         let id = |group: &str, tags: &TagSet| {
             self.templates.id(Subject { name: &name, task: cx.task, group, tags }, &mut String::new()).ok()
         };
 
-        // A real group with the same ID continues the alert.
+        // A real group with the same ID continues the alert if it fires. One that is OK sends no recovery.
         let own_id = id("", &tags);
         if id(&cx.group(run.groups[0]).id(), run.rows.tags.get(0, cx.series)) == own_id {
-            return;
+            let own = cx.spaces[cx.space_in].find(&placeholder);
+            let firing = states.iter().filter(|(_, memory)| memory.level != Level::Ok);
+            let fires_alone = own.is_some() && firing.map(|(group, _)| group).eq(own);
+            if !fires_alone || cx.observation.is_none() {
+                return;
+            }
         }
 
         let is_remembered = context.remembered.zip(own_id).is_some_and(|(all, id)| all.contains_key(&id));
