@@ -12,7 +12,7 @@ pub(super) const ACK: Command = Command {
     summary: "Acknowledge alerts, so that they are not repeated.",
     usage: "Usage: kapacitor ack [options] [alert ID]...
 
-	Mark an alert as being handled. Its handlers are notified again when its level changes.
+	Mark an alert as being handled. It pages again when its level rises. Handlers get each change of level.
 
 		$ kapacitor ack 'cpu db1'
 		$ kapacitor ack -comment 'new disk is on its way' -match host=db1 -match level=CRITICAL

@@ -46,7 +46,7 @@ impl Downtime {
 
         // Without a renewal it expires, so it needs no timeout.
         if alert.source.is_received() {
-            return state.deadlines.get(&alert.state.id).is_none_or(|deadline| deadline > self.ended);
+            return state.deadlines.get(&alert.state.id.as_str().into()).is_none_or(|deadline| deadline > self.ended);
         }
 
         // Older points come from the replay of the log, or from an agent's buffer.

@@ -8,7 +8,7 @@ use catalog::{Command, User};
 use member::batches::command_parts;
 use member::host::SETTLE_TIMEOUT;
 use member::wire::SettleStage;
-use model::{Event, Name, Time};
+use model::{Event, Time};
 use std::sync::Arc;
 
 impl Engine {

@@ -53,7 +53,7 @@ impl Search<'_> {
     fn in_group(&self, topic: &Name, key: &GroupKey) -> Option<Listing> {
         let logged = self.state.log.get(key);
         let EntryKind::Group(listing) = logged.kind() else { return None };
-        let notified_at = logged.notified_at();
+        let notified_at = logged.incident_notified_at();
 
         // An occurrence can continue under another task or topic than the listed one.
         let firing: BTreeSet<_> = firing_alerts(self.state, key)
