@@ -17,6 +17,9 @@ const CURRENT_FOR: Time = 10 * SECOND;
 /// An observation that no other has followed for so long comes from a source that reports rarely, and counts again.
 const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
 
+/// Writers send their backlog when an isolation begins. No event of it is dropped for so long, because a full view sends all.
+const DECISION_TIME: Time = 5 * SECOND;
+
 #[derive(Clone, Debug, Default)]
 pub struct PartialView {
     /// The last command that was applied with a full view.
@@ -208,10 +211,12 @@ impl Alerting {
             }
         }
 
+        let may_become_full = !view.is_proven() && now.saturating_sub(view.began) < DECISION_TIME;
         if obsolete.is_empty() {
             selection.sendable.extend(sendable);
+        } else if !may_become_full {
+            selection.obsolete.extend(obsolete);
         }
-        selection.obsolete.extend(obsolete);
     }
 
     pub(crate) fn may_send_event(&self, delivery: &Delivery, now: Time) -> bool {

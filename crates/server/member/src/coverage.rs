@@ -53,12 +53,16 @@ struct Cadence {
 }
 
 /// The totals of a series after one of its writes.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Tally {
     clock: Time,
     newest_timestamp: Time,
     points: i64,
     writes: i64,
+    /// Between the timestamps of the last write.
+    last_spacing: Time,
+    /// The writes whose spacing was within a fifth of the one before.
+    steady_writes: i64,
 }
 
 /// The recent writes of a series. `first` moves to `middle` from time to time.
@@ -107,19 +111,24 @@ pub struct Coverage {
 
 impl Baseline {
     pub fn read(log: &Log, shards: u32) -> Baseline {
-        let mut baseline = Baseline::default();
+        let mut all = Baseline::default();
+        let mut steady = Baseline::default();
         let mut bytes_left = BASELINE_BYTES_MAX;
         for shard in 0..shards {
             let mut spans = BTreeMap::new();
             let bytes = tail::read_recent(log, shard, bytes_left, |entry| add_all(&mut spans, entry));
-            baseline.add_sample(shard, &spans);
+            all.add_sample(shard, &spans);
+            spans.retain(|_, span| span.is_steady());
+            steady.add_sample(shard, &spans);
 
             bytes_left = bytes_left.saturating_sub(bytes);
             if bytes_left == 0 {
                 break;
             }
         }
-        baseline
+
+        // Series that report at random have gaps of their own, and would outvote the others.
+        if steady.is_empty() { all } else { steady }
     }
 
     fn add_sample(&mut self, shard: u32, spans: &BTreeMap<u32, Span>) {
@@ -143,7 +152,7 @@ fn add_all(spans: &mut BTreeMap<u32, Span>, entry: &Entry) {
 
 /// The points of one write, by series.
 fn tallies(entry: &Entry) -> BTreeMap<u32, Tally> {
-    let empty = Tally { clock: entry.clock, newest_timestamp: Time::MIN, points: 0, writes: 1 };
+    let empty = Tally { clock: entry.clock, newest_timestamp: Time::MIN, writes: 1, ..Tally::default() };
     let mut tallies = BTreeMap::new();
     for run in &entry.runs {
         for (series, time) in run.series.iter().zip(&run.times) {
@@ -157,6 +166,12 @@ fn tallies(entry: &Entry) -> BTreeMap<u32, Tally> {
 
 impl Tally {
     fn add(&mut self, write: Tally) {
+        let spacing = write.newest_timestamp.saturating_sub(self.newest_timestamp) / write.points;
+        if spacing.abs_diff(self.last_spacing) <= spacing.unsigned_abs() / 5 {
+            self.steady_writes += 1;
+        }
+        self.last_spacing = spacing;
+
         self.clock = write.clock;
         self.newest_timestamp = self.newest_timestamp.max(write.newest_timestamp);
         self.points += write.points;
@@ -173,6 +188,11 @@ impl Span {
     fn spacing(&self) -> Option<Time> {
         let covered = self.last.newest_timestamp.saturating_sub(self.first.newest_timestamp);
         covered.checked_div(self.last.points - self.first.points).filter(|spacing| *spacing > 0)
+    }
+
+    /// The first two writes have nothing to compare with.
+    fn is_steady(&self) -> bool {
+        self.last.steady_writes >= 2 && self.last.steady_writes * 3 >= (self.last.writes - 2) * 2
     }
 
     fn cadence(&self) -> Option<Cadence> {
@@ -227,15 +247,15 @@ impl Coverage {
         }
     }
 
-    /// Whether writers use this member, but none of the regular series does. If it had a share of the writes, they would.
+    /// Whether writers use this member, but none of the regular series has. If it had a share of the writes, they would.
+    /// If some had come and left, its deadmen would report them.
     pub fn is_only_sporadic(&self, now: Time) -> bool {
-        let last_regular = self.spans.values().map(|span| span.last.clock).fold(self.began, Time::max);
-        if self.written_at <= Some(last_regular + WAITING_WRITES) {
+        if !self.spans.is_empty() || self.written_at <= Some(self.began + WAITING_WRITES) {
             return false;
         }
 
         let is_absent =
-            |cadence: &&Cadence| (now - last_regular) as f64 > ABSENT_AFTER * cadence.interval as f64;
+            |cadence: &&Cadence| (now - self.began) as f64 > ABSENT_AFTER * cadence.interval as f64;
         self.baseline.0.values().filter(is_absent).count() * 2 > self.baseline.0.len()
     }
 

@@ -91,7 +91,12 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
 
     // Followers would not replace a leader that is alive but accepts no points.
     let is_unfit = is_isolated || !member.is_fit_to_lead(member.me());
-    if is_unfit && replica.group.status().confirmed_leader().is_some() {
+
+    // Until their next reports, two unfit members would pass the leadership back and forth.
+    let has_just_transferred =
+        state.transferred_at.is_some_and(|at| at.elapsed() < super::peers::PROBE_INTERVAL);
+    if is_unfit && !has_just_transferred && replica.group.status().confirmed_leader() == Some(member.me()) {
+        state.transferred_at = Some(Instant::now());
         member.transfer_leadership(&replica.group).await;
     }
 

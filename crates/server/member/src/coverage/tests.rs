@@ -85,3 +85,16 @@ fn the_census_follows_a_change_of_the_writers() {
     assert!(isolate(|_, second| second < 300 || takes_turn(second))[450].is_mostly_shared());
     assert!(isolate(|_, second| second > 300 || takes_turn(second))[500].is_mostly_complete());
 }
+
+#[test]
+fn series_that_report_at_random_are_not_steady() {
+    let steady = |one_in| {
+        let chance = Chance::new(1);
+        let mut spans = BTreeMap::new();
+        for (_, entry) in (0..3000).flat_map(writes).filter(|_| chance.one_in(one_in)) {
+            add_all(&mut spans, &entry);
+        }
+        spans.values().filter(|span| span.is_steady()).count()
+    };
+    assert_eq!([steady(1), steady(10)], [HOSTS as usize, 0]);
+}
