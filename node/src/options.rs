@@ -26,6 +26,10 @@ pub fn engine(
     let mut options = engine::Options::new(data_dir.path());
     options.clock = Arc::new(engine::clock::WallClock::of_process().into());
     handler::deliver::WALL_CLOCK.get_or_init(|| engine::clock::wall);
+    if std::env::var_os("FARAD_TEST_FAST_FORWARD").is_some() {
+        options.clock.wall.allow_fast_forward();
+    }
+
     options.shards = shards(config)?;
     options.locality_tag.clone_from(&config.cluster.locality_tag);
     options.sync = match farad.sync {

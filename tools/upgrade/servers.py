@@ -66,7 +66,7 @@ class Clock:
         library = compile_library(REPOSITORY / "cluster-tests/src/clock/offset.c", directory)
         self.file = directory / "clock"
         self.file.touch()
-        self.environment = {"LD_PRELOAD": str(library), "FARAD_CLOCK_FILE": str(self.file)}
+        self.environment = {"LD_PRELOAD": str(library), "FARAD_CLOCK_FILE": str(self.file), "FARAD_TEST_FAST_FORWARD": "1"}
         self.set(now)
 
     def set(self, now: int) -> None:

@@ -18,7 +18,6 @@ import tempfile
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +31,6 @@ from servers import (
     Server,
     current_binaries,
     deployment,
-    wait_until,
     wait_until_healthy,
 )
 from services import Services, running_services, url_of
@@ -171,24 +169,10 @@ class Installation:
         for server in self.servers:
             server.kill()
 
-    def step_clock(self, now: int) -> None:
-        """Waits until the servers use the new time: members first compare their clocks."""
-
-        def started(server: Server) -> float | None:
-            """Its start by its own clock, which moves with each step."""
-            response = server.request("GET", "/api/v2/status")
-            return datetime.fromisoformat(response.json()["uptime"]).timestamp() if response.status == 200 else None
-
-        before = [(server, start) for server in self.servers if (start := started(server))]
-        self.clock.set(now)
-        wait_until(
-            "the servers follow the clock", lambda: all(abs((started(server) or start) - start) > 2 for server, start in before)
-        )
-
     def enter(self, stage: dict[str, Any]) -> None:
         if stage["name"] != "restart":
             # This stage is a whole number of intervals after some groups' notifications, and would race their flush.
-            self.step_clock(stage["clock"] + (60 if stage["name"] == "recovery" else 0))
+            self.clock.set(stage["clock"] + (60 if stage["name"] == "recovery" else 0))
         if stage["points"]:
             self.servers[-1].write(stage["points"])
         if "alerts" in stage:

@@ -128,11 +128,12 @@ impl Alerting {
                     receiver.due = None;
                 }
 
+                let has_risen = is_former_group && has < Some(alert.level());
                 let sent = receiver.sent.zip(has).map(|(sent, level)| LastDelivery { level, ..sent });
                 receivers.push(ReceiverExplanation {
                     group: Some(group.clone()),
                     sent,
-                    is_behind: has != Some(alert.level()),
+                    is_behind: has != Some(alert.level()) && !has_risen,
                     ..receiver
                 });
             }

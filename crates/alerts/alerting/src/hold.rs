@@ -16,6 +16,9 @@ pub const INHIBITOR_GRACE: Time = 2_000_000_000;
 /// The same after the inhibiting task was stopped. Kapacitor's CLI does that to reload it, and its next point inhibits again.
 pub const RELOAD_GRACE: Time = 60_000_000_000;
 
+/// How often the shards are asked whether the points of an unreported alert arrive again.
+const CONFIRMATION_POLL_INTERVAL: Time = 5_000_000_000;
+
 /// Stored by number: new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Hold {
@@ -88,6 +91,7 @@ impl Holds {
             Hold::InhibitedByRule { .. } => {
                 self.stopping.values().copied().filter(|until| *until > now).min()
             }
+            Hold::Unreported => Some(now.saturating_add(CONFIRMATION_POLL_INTERVAL)),
             // Time intervals consist of whole minutes.
             Hold::Muted(_) => Some(now - now.rem_euclid(MINUTE) + MINUTE),
             _ => None,

@@ -6,7 +6,7 @@
 mod apply;
 pub mod capacity;
 mod displaced;
-mod downtime;
+pub mod downtime;
 mod error;
 pub mod explain;
 pub mod groups;

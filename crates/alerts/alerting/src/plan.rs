@@ -150,6 +150,11 @@ impl Reason {
 }
 
 impl Plan {
+    /// Since when it is due, if it notifies of a firing alert now.
+    pub(crate) fn page_due_since(&self) -> Option<Time> {
+        self.due_since.filter(|_| self.reason.is_timer() || self.reason == Reason::Firing)
+    }
+
     fn new(action: Action, reason: Reason) -> Plan {
         Plan { action, reason, holds: Vec::new(), awaited: Vec::new(), due_since: None }
     }
@@ -186,6 +191,11 @@ impl Context<'_> {
     fn latest_report(&self, alert: &Alert) -> Option<&Event> {
         let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
         report.filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time)
+    }
+
+    fn downtime_hold(&self, state: &Alerting, alert: &Alert) -> Option<Hold> {
+        state.downtime?;
+        state.downtime_hold(alert, self.latest_report(alert), self.now)
     }
 
     fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {

@@ -3,6 +3,7 @@
 
 mod agenda;
 mod late;
+mod overdue;
 mod takeover;
 
 use crate::log::{Failure, GroupKey, ReceiverId};

@@ -9,6 +9,7 @@ use crate::log::{GroupKey, Log, ReceiverId};
 use crate::marks::Marks;
 use crate::outbox::Outbox;
 use crate::received::{Deadlines, RECEIVED};
+use crate::record::Origin;
 use crate::rejoin::{MemberMode, Rejoins};
 use crate::resets::PendingResets;
 use crate::scripts::Scripts;
@@ -45,7 +46,7 @@ pub struct Alerting {
     /// Set while this isolated member is not known to get all points of its series.
     pub partial_view: Option<PartialView>,
     pub(crate) observations: Observations,
-    pub(crate) downtime: Option<Downtime>,
+    pub downtime: Option<Downtime>,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,
@@ -163,9 +164,30 @@ impl Alerting {
         self.has_version_5 && self.topics.with_id(topic, id).len() > 1
     }
 
-    /// The level of an alert's copy in a topic that it escalates to.
-    pub(crate) fn escalated_level(&self, target: &str, alert: &Alert) -> Level {
-        self.topics.alert(target, &alert.state.id, &alert.source.task).map_or(Level::Ok, Alert::level)
+    /// The level that the topic `target` has of a task's alert which escalates to it.
+    pub(crate) fn escalated_level(&self, target: &str, id: &str, task: &str) -> Level {
+        // Any recovery closes the incident of the target's handlers.
+        let Some(latest) = self.topics.latest(target, id).filter(|latest| latest.is_firing()) else {
+            return Level::Ok;
+        };
+        if !self.has_version_5 {
+            return latest.level();
+        }
+
+        let own = self.topics.alert(target, id, task);
+        own.or(Some(latest).filter(|copy| !self.has_firing_original(copy))).map_or(Level::Ok, Alert::level)
+    }
+
+    /// Whether the task of an escalated copy still has the alert. Otherwise another task can have continued it.
+    pub(crate) fn has_firing_original(&self, copy: &Alert) -> bool {
+        let task = &copy.source.task;
+        let mut originals = self
+            .topics
+            .of_task(task)
+            .filter(|(_, topic)| topic.is_open())
+            .filter_map(|(topic, _)| self.topics.alert(topic, &copy.state.id, task));
+        let is_open = |alert: &Alert| alert.is_firing() && alert.origin != Origin::Escalated;
+        !task.is_empty() && originals.any(is_open)
     }
 
     /// The alert that stands for an ID in a handler's notifications. The hold of one task's alert does not apply to another.

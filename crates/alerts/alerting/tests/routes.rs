@@ -310,7 +310,7 @@ fn an_alert_that_alternates_between_levels_outlasts_group_wait() {
 fn a_silenced_new_level_leaves_the_group_of_the_old_severity_open() {
     let mut story = Story::routed(json!({ "group_by": ["severity"] }));
     story.level("a", Warning).until(40).silence("host=a", 200).level("a", Critical).until(300);
-    assert_eq!(story.got, ["30 webhook0 +a", "250 webhook0 +a", "270 webhook0 -a"]);
+    assert_eq!(story.got, ["30 webhook0 +a", "250 webhook0 +a"]);
 }
 
 #[test]

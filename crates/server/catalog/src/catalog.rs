@@ -118,14 +118,6 @@ impl Catalog {
             }
         }
 
-        // The stop that may follow has no time of its own, but begins a grace period.
-        if let Command::UpdateTask { now, .. } = command
-            && outcome.is_ok()
-            && self.has_version_5()
-        {
-            self.alerting.clock = *now;
-        }
-
         if self.alerting.clock != clock {
             self.dirty.insert(Key::Clock);
         }

@@ -238,7 +238,7 @@ impl Engine {
 
         self.check_disk_space()?;
         let inhibits = self.catalog().inhibitors().of_task(id).next().is_some();
-        if inhibits {
+        if inhibits || self.catalog().alerting().topics.has_firing(id) {
             // Its inhibitions fade from the catalog's clock, which only commands with a time advance.
             let now = shard::clock::wall();
             let limits = self.host.replicated.outbox_limits();

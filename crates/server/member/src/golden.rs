@@ -67,7 +67,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
-    call::<crate::interruption::Backfilling>(samples, "Backfilling");
+    call::<crate::backfill_notice::Backfilling>(samples, "Backfilling");
     call::<crate::renewal::Renew>(samples, "Renew");
     call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
     call::<crate::trial::GetWithheld>(samples, "GetWithheld");

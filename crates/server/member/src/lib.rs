@@ -4,6 +4,7 @@
 //! [`open`] assembles a [`host::Host`], which has the parts that both modes share, and a [`membership::Membership`], which
 //! commits changes: [`standalone`] on a single server, [`clustered`] through Raft. Peer requests use [`calls`].
 
+pub mod backfill_notice;
 pub mod batches;
 pub mod calls;
 pub mod cardinality;
@@ -22,7 +23,6 @@ mod golden;
 mod held_reports;
 pub mod host;
 mod intake;
-pub mod interruption;
 mod journal;
 mod latest;
 pub mod leases;

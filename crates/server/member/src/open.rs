@@ -196,7 +196,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     queries::serve(&host);
     crate::summaries::serve(&host);
     crate::forget::serve(&host);
-    crate::interruption::serve(&host);
+    crate::backfill_notice::serve(&host);
     crate::renewal::serve(&host);
     crate::trial::serve(&host);
 

@@ -14,7 +14,7 @@ use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
 use limits::Failure;
-use model::{Name, Time};
+use model::Name;
 use parking_lot::{Mutex, RwLock};
 use shard::clock::Clock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,8 +46,6 @@ pub struct ReplicatedState {
     pub changed_runs: Mutex<BTreeSet<Name>>,
     /// Set while deliveries are allowed, which requires an up-to-date catalog.
     delivering: AtomicBool,
-    /// When deliveries were last paused. After a start, it is the time of the last stored command.
-    paused_at: Mutex<Time>,
     /// Serializes submitting and cancelling deliveries, so that a stale view cannot undo a later change.
     owning: Mutex<()>,
     /// Number of failed writes.
@@ -98,7 +96,6 @@ impl ReplicatedState {
             defined: watch::Sender::new(catalog.applied()),
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
-            paused_at: Mutex::new(catalog.alerting().clock),
             leases: Leases::new(&catalog),
             catalog: RwLock::new(catalog),
             store,
@@ -228,12 +225,14 @@ impl ReplicatedState {
 
     /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
-        let now = self.notifier.clock.wall();
-        if self.is_delivering() {
-            *self.paused_at.lock() = now;
-        } else if delivering {
-            let paused_at = *self.paused_at.lock();
-            self.catalog.write().alerting_mut().resume(paused_at, now);
+        if delivering && !self.is_delivering() {
+            let downtime = self.catalog.read_recursive().alerting().find_downtime(self.notifier.clock.wall());
+            if downtime.is_some() {
+                tracing::warn!(
+                    "notifications are long overdue; firing alerts page only after their next report"
+                );
+                self.catalog.write().alerting_mut().downtime = downtime;
+            }
         }
 
         if self.delivering.swap(delivering, Relaxed) != delivering {

@@ -38,6 +38,7 @@ pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64,
     replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
     replica.intake.with(|open| {
         open.timekeeper.has_timers = has_timers;
+        open.timekeeper.is_fast_forwarded = host.recovery.clock.wall.is_fast_forwarded();
         open.timekeeper.take_over(was_down);
     });
 

@@ -46,8 +46,10 @@ pub async fn tick(host: Arc<Host>) {
         let mut horizon = host.recovery.clock.wall();
         if ticked_at.elapsed() >= TICK_INTERVAL_MAX {
             ticked_at = Instant::now();
-            // Every shard that has a timer.
-            horizon = model::Time::MAX - 1;
+            if host.router.tasks().iter().any(|task| task.judges_absence(host.recovery.settings.lifetimes)) {
+                // Every shard that has a timer.
+                horizon = model::Time::MAX - 1;
+            }
         }
 
         for shard in host.statuses.due(horizon) {
@@ -86,6 +88,7 @@ async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     }
     if let Err(why) = replica.log_other(|clock| AuxiliaryEntry::Tick(Tick { clock, idle })).await {
         tracing::debug!(shard, %why, "the tick of a shard was not logged; retrying");
+        replica.intake.with(|open| open.timekeeper.note_unavailable());
     }
 }
 

@@ -168,7 +168,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<SeriesChunk>("checkpoint series");
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
-    samples.postcard::<crate::observed::Observation>("checkpoint observation");
+    samples.postcard::<crate::observation::Observation>("checkpoint observation");
     samples.postcard::<query::progress::Progress>("trailer of query states");
     samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
     samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");

@@ -32,6 +32,7 @@ pub mod memory;
 pub mod merge;
 pub mod node;
 pub mod nodes;
+mod observation;
 pub mod observed;
 pub mod partition;
 mod pending_points;

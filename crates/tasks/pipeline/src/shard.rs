@@ -17,7 +17,7 @@ mod traces;
 mod walk;
 mod watched;
 
-pub use crate::observed::GroupSelector;
+pub use crate::observation::GroupSelector;
 pub use latest::{AlertIds, ExpiringAlerts};
 pub use series::SeriesUse;
 pub(crate) use tasks::RunningTask;
@@ -28,7 +28,7 @@ use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log, Timeliness};
-use crate::observed::Observation;
+use crate::observation::Observation;
 use crate::summary::{Activity, Records};
 use crate::task::{Failure, RestoredLevels, Task};
 use crate::view::Views;

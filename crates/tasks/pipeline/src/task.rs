@@ -278,6 +278,13 @@ impl Task {
         lifetimes.ttl_of(self.group_ttl) > 0 || self.operators.iter().flatten().any(is_timed)
     }
 
+    /// Whether one of its timers concludes something from the absence of points.
+    pub fn judges_absence(&self, lifetimes: crate::Lifetimes) -> bool {
+        lifetimes.ttl_of(self.group_ttl) > 0
+            || self.graph.deadmen().next().is_some()
+            || self.graph.nodes.iter().any(|node| node.downcast::<crate::nodes::barrier::Barrier>().is_some())
+    }
+
     /// The memory limit of the task in a shard with the limit `of_shard`.
     pub(crate) fn memory(&self, of_shard: Option<Limit>) -> Option<Limit> {
         of_shard.map(|limit| Limit { bytes: self.memory_max.unwrap_or(limit.bytes), ..limit })

@@ -24,6 +24,12 @@ pub struct Reading {
     pub instant: Instant,
 }
 
+impl From<WallClock> for Clock {
+    fn from(wall: WallClock) -> Clock {
+        Clock { wall, ..Clock::default() }
+    }
+}
+
 impl Clock {
     /// Sets how far the clock is ahead of the machine's, in nanoseconds. Lets tests make it jump.
     pub fn set_offset(&self, offset: i64) {
@@ -46,6 +52,11 @@ impl Clock {
     pub fn read(&self) -> Reading {
         let wall = self.wall();
         Reading { wall, entries: wall.max(self.last.load(Relaxed)), instant: Instant::now() }
+    }
+
+    /// Forgets the times that were given while the wall clock was ahead. Each shard's sequencer keeps its own log in order.
+    pub fn rewind(&self) {
+        self.last.fetch_min(self.wall(), Relaxed);
     }
 
     /// Ensures that all future times are later than `time`, which the log already contains.

@@ -8,7 +8,7 @@ use pipeline::observed::Gap;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// A shard with timers gets a tick at least this often, because downtime is measured from its last entry.
+/// While a task judges the absence of points, a shard with timers gets a tick at least this often, because downtime is measured from its last entry.
 pub const TICK_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// Writes wait for a shard that is unavailable for up to this long, as in a failover.
@@ -70,6 +70,8 @@ pub struct Timekeeper {
     pub is_enabled: bool,
     /// A task has had timers during this term.
     pub has_timers: bool,
+    /// See [`crate::clock::WallClock::allow_fast_forward`].
+    pub is_fast_forwarded: bool,
     /// The log's time at the start of the term, with the latest lead.
     logged: ShardTime,
     last: Reading,
@@ -92,6 +94,7 @@ impl Timekeeper {
         Timekeeper {
             is_enabled: logged.lead.is_some(),
             has_timers: false,
+            is_fast_forwarded: false,
             logged,
             last: now,
             available_at: now.instant,
@@ -111,7 +114,9 @@ impl Timekeeper {
                 // The length of the downtime is unknown.
                 self.note_incomplete(i64::MAX);
             }
-        } else if was_down || gap > nanoseconds(TICK_INTERVAL_MAX + 2 * PAUSE_MAX) {
+        } else if was_down
+            || (gap > nanoseconds(TICK_INTERVAL_MAX + 2 * PAUSE_MAX) && !self.is_fast_forwarded)
+        {
             self.note_unobserved(gap.max(0));
         }
     }
@@ -126,6 +131,11 @@ impl Timekeeper {
         self.is_down = false;
     }
 
+    /// Notes that the log has refused an entry, as it does while the disk is full.
+    pub fn note_unavailable(&mut self) {
+        self.is_down = true;
+    }
+
     /// Notes that the counts of deadmen lack the points of this many nanoseconds.
     pub fn note_incomplete(&mut self, length: i64) {
         self.pending.incomplete = self.pending.incomplete.max(length);
@@ -138,6 +148,7 @@ impl Timekeeper {
 
     /// Takes back an entry of [`Self::next_entry`] that the log has refused.
     pub fn note_refused(&mut self, entry: &TaskEntry) {
+        self.note_unavailable();
         match entry {
             TaskEntry::Resume { gap } => self.note_incomplete(*gap),
             TaskEntry::Time(entry) => {
@@ -186,7 +197,7 @@ impl Timekeeper {
     fn detect_step(&mut self, now: Reading) {
         let elapsed = nanoseconds(now.instant.saturating_duration_since(self.last.instant));
         let step = now.wall.saturating_sub(self.last.wall).saturating_sub(elapsed);
-        if step.saturating_abs() > SKEW_MAX {
+        if step.saturating_abs() > SKEW_MAX && !self.is_fast_forwarded {
             self.pending.step = self.pending.step.saturating_add(step);
         }
         self.last = now;
@@ -217,6 +228,26 @@ mod tests {
             };
             assert_eq!(time.adjust(&entry).step, step);
             assert_eq!(time.advance(entry.clock + 1), wall + 1);
+        }
+    }
+
+    #[test]
+    fn the_time_in_which_the_log_refuses_entries_is_not_observed() {
+        let start = Reading { wall: START, entries: START, instant: Instant::now() };
+        let mut keeper = Timekeeper::new(ShardTime { now: START, lead: Some(0) }, start);
+        keeper.has_timers = true;
+        keeper.note_unavailable();
+
+        for seconds in 1..=3_u32 {
+            let elapsed = i64::from(seconds) * SECOND;
+            let wall = START + elapsed;
+            let now =
+                Reading { wall, entries: wall, instant: start.instant + Duration::from_secs(seconds.into()) };
+            keeper.note_available(now.instant);
+
+            let entry = keeper.next_entry(now, START, Occasion::Poll).expect("an entry");
+            assert!(matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed));
+            keeper.note_refused(&entry);
         }
     }
 

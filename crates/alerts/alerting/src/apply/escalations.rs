@@ -37,7 +37,7 @@ impl Alerting {
 
         self.unacknowledge_copies(escalate, step);
 
-        let escalated = self.topics.level(&escalate.topic, step.id);
+        let escalated = self.escalated_level(&escalate.topic, step.id, &step.event.task);
         if escalated != level {
             self.start_escalation_timer(&key, escalated);
         }
@@ -89,13 +89,8 @@ impl Alerting {
 
     /// Whether an event's alert has a firing copy. The copy of another task's alert ends only with that alert.
     pub(super) fn is_escalated(&self, escalate: &Escalate, step: &Step<'_>) -> bool {
-        let has_own_record = self.topics.alert(step.topic, step.id, &step.event.task).is_some();
         let is_of_other = |copy: &Alert| {
-            let task = &copy.source.task;
-            self.has_version_5
-                && *task != step.event.task
-                && (has_own_record || !self.may_adopt(step.event, task))
-                && self.topics.alert(step.topic, step.id, task).is_some_and(Alert::is_firing)
+            self.has_version_5 && copy.source.task != step.event.task && self.has_firing_original(copy)
         };
         self.topics
             .with_id(&escalate.topic, step.id)
@@ -110,7 +105,7 @@ impl Alerting {
             let Role::Escalate(escalate) = &handler.role else { continue };
             let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
 
-            let escalated = self.escalated_level(&escalate.topic, alert);
+            let escalated = self.escalated_level(&escalate.topic, id, &alert.source.task);
             if alert.is_firing() && escalated != alert.level() {
                 self.log.edit(&key, |entry| {
                     entry.has = KnownLevel::Level(escalated);
@@ -132,7 +127,7 @@ impl Alerting {
             && let DeliveryMode::Escalation(escalate) = subscription.mode
             && let Some(alert) = self.topics.alert(subscription.topic, &key.group, task)
             && alert.level() == level
-            && self.escalated_level(&escalate.topic, alert) != level
+            && self.escalated_level(&escalate.topic, &key.group, task) != level
         {
             let target = escalate.topic.clone();
             return self.escalate(key, alert.clone(), &target, context);

@@ -325,8 +325,13 @@ impl Alerting {
     /// Carries the past of the replaced record over to a new one. Also returns the firing alerts of other sources with its ID.
     fn succeeding(&self, topic: &str, event: &Event, mut alert: Alert) -> (Alert, Vec<Alert>) {
         let known = self.topics.with_id(topic, &event.state.id);
+        // A task that starts continues from the level in its topic, whoever left it there.
+        let is_adopted = |old: &Alert| {
+            old.source.task.is_empty()
+                || (event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task))
+        };
         let own = known.iter().position(|old| old.source.task == event.task);
-        let replaced = own.or_else(|| known.iter().rposition(|old| self.may_adopt(event, &old.source.task)));
+        let replaced = own.or_else(|| known.iter().rposition(is_adopted));
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
@@ -346,12 +351,6 @@ impl Alerting {
 
         let others = known.iter().enumerate().filter(|(at, old)| Some(*at) != replaced && old.is_firing());
         (alert, others.map(|(_, old)| old.clone()).collect())
-    }
-
-    /// Whether an event can replace the record of another task. A task that starts continues from the level in its topic,
-    /// whoever left it there.
-    pub(super) fn may_adopt(&self, event: &Event, task: &str) -> bool {
-        task.is_empty() || (event.previous_level != Level::Ok && self.scripts.is_stopped(task))
     }
 
     fn offer(

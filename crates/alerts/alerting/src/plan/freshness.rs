@@ -3,33 +3,24 @@
 use super::{Action, Context, Plan, Reason, firing_alerts};
 use crate::log::GroupKey;
 use crate::{Alert, Alerting, Hold, HoldScope};
-use model::Time;
-
-/// How often the shards are asked whether an alert's points arrive again.
-const CONFIRMATION_POLL_INTERVAL: Time = 5_000_000_000;
 
 /// Holds a plan if all of its alerts are unconfirmed.
 pub(super) fn check(state: &Alerting, key: &GroupKey, plan: Plan, context: Context<'_>) -> Plan {
     let mut plan = check_timer(state, key, plan, context);
     if is_left_from_downtime(state, key, &plan, context) {
-        plan.action = Action::WaitUntil(context.now.saturating_add(CONFIRMATION_POLL_INTERVAL));
+        plan.action = Action::Nothing;
         plan.holds.push(Hold::Unreported);
     }
     plan
 }
 
 fn is_left_from_downtime(state: &Alerting, key: &GroupKey, plan: &Plan, context: Context<'_>) -> bool {
-    let Some(downtime) = state.downtime else { return false };
-    let pages = plan.reason.is_timer() || plan.reason == Reason::Firing;
-    let is_overdue = plan.due_since.max(context.released).is_some_and(|due| downtime.has_outlasted(due));
-    if !pages || plan.due_since.is_none() || !is_overdue {
+    if state.downtime.is_none() || plan.page_due_since().is_none() {
         return false;
     }
 
     let alerts = underlying_alerts(state, key, context);
-    let is_confirmed =
-        |alert: &&Alert| downtime.is_confirmed(state, alert, context.latest_report(alert), context.now);
-    !alerts.is_empty() && !alerts.iter().any(is_confirmed)
+    !alerts.is_empty() && alerts.iter().all(|alert| context.downtime_hold(state, alert).is_some())
 }
 
 fn check_timer(state: &Alerting, key: &GroupKey, mut plan: Plan, context: Context<'_>) -> Plan {

@@ -59,7 +59,7 @@ impl Case<'_> {
         }
 
         if let DeliveryMode::Escalation(escalate) = self.subscription.mode {
-            if self.state.topics.level(&escalate.topic, &self.alert.state.id) == self.alert.level() {
+            if self.escalated_level(escalate) == self.alert.level() {
                 return self.skip(Reason::UpToDate);
             }
             let began = self.entry.since.unwrap_or(self.alert.phase.since);
@@ -70,6 +70,10 @@ impl Case<'_> {
             return self.catch_up(level);
         }
         self.remind(self.notified_at().saturating_add(reminder_interval.unwrap_or_default()))
+    }
+
+    fn escalated_level(&self, escalate: &Escalate) -> Level {
+        self.state.escalated_level(&escalate.topic, &self.alert.state.id, &self.alert.source.task)
     }
 
     fn reminder_interval(&self) -> Option<Time> {
@@ -112,7 +116,7 @@ impl Case<'_> {
         }
 
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
-        let due = alert.phase.since.min(self.context.now);
+        let due = alert.phase.since.max(self.notified_at()).min(self.context.now);
         if matches!(handler.role, Role::Aggregate(_)) {
             return self.context.at(due, reason, || Action::Record(Outcome::Forward(alert.level())));
         }

@@ -34,7 +34,7 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     let firing = state.topics.get(topic).into_iter().flat_map(|topic| topic.firing()).map(|(id, _)| id);
     if subscription.handler.repeat.is_some() {
         keys.extend(firing.map(key_of));
-    } else if matches!(subscription.mode, DeliveryMode::Escalation(_)) {
+    } else {
         keys.extend(firing.filter(|id| state.is_shared(topic, id)).map(key_of));
     }
 

@@ -50,7 +50,7 @@ impl Owner {
             self.planner.reassign(member.catalog.alerting(), now, &mut self.submitted);
         }
 
-        for _ in 0..20 {
+        for round in 0..20 {
             let results = self.planner.results().to_vec();
             if !results.is_empty() {
                 self.planner.committed(results.len());
@@ -66,7 +66,9 @@ impl Owner {
 
             let state = member.catalog.alerting();
             self.planner.note(state, std::mem::take(&mut member.inputs), now, &mut self.submitted);
-            if self.planner.next().is_none_or(|due| due > now) {
+
+            // A member also runs its planner when nothing is due, which shows it a clock that was set back.
+            if round > 0 && self.planner.next().is_none_or(|due| due > now) {
                 return;
             }
             self.planner.run(state, now, &Default::default(), &mut self.submitted);

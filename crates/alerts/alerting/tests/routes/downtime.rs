@@ -7,10 +7,32 @@ fn resumed_at(seconds: i64) -> Story {
     let mut story = Story::routed(json!({"group_by": ["host"]}));
     story.level("a", Critical).level("b", Critical).until(100).got.clear();
 
+    resume(&mut story, seconds);
+    story
+}
+
+fn resume(story: &mut Story, seconds: i64) {
     story.now = seconds * SECOND;
     story.owner = Owner::default();
-    story.member.catalog.alerting_mut().resume(0, story.now);
-    story
+    story.member.restart();
+    let state = story.member.catalog.alerting_mut();
+    state.downtime = state.find_downtime(story.now);
+}
+
+#[test]
+fn a_second_restart_releases_nothing() {
+    let mut story = resumed_at(36_000);
+    resume(story.until(36_020), 36_030);
+    assert_eq!(story.until(36_200).got, [""; 0]);
+}
+
+#[test]
+fn an_alert_that_was_never_sent_does_not_page_with_a_confirmed_one() {
+    let mut story = Story::routed(json!({}));
+    resume(story.level("a", Critical).level("b", Critical), 36_000);
+    let report = story.publication("a", Critical, |_| ());
+    story.member.apply(&report).unwrap();
+    assert_eq!(story.until(36_100).got, ["36010 webhook0 +a"]);
 }
 
 #[test]
@@ -21,7 +43,7 @@ fn an_overdue_reminder_waits_for_a_report_of_its_source() {
         let report = story.publication(host, level, |_| ());
         story.member.apply(&report).unwrap();
     }
-    assert_eq!(story.until(36_100).got, ["36030 webhook0 +a", "36030 webhook0 -b"]);
+    assert_eq!(story.until(36_100).got, ["36030 webhook0 -b", "36030 webhook0 +a"]);
 }
 
 #[test]

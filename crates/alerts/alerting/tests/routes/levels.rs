@@ -35,7 +35,7 @@ fn a_warning_ends_after_a_level_that_is_not_routed() {
 #[test]
 fn an_acknowledgement_follows_its_alert_down_and_a_rise_pages_again() {
     let mut story = Story::routed(json!({}));
-    acknowledge(story.level("a", Critical).until(40)).level("a", Warning).until(200);
+    acknowledge(story.level("a", Critical).until(40)).level("a", Warning).until(180);
     assert_eq!(story.got, ["30 webhook0 +a"]);
 
     story.level("a", Critical).until(300);
@@ -60,4 +60,41 @@ fn removing_an_acknowledgement_leaves_that_of_another_task_with_the_id() {
 
     let alerts = story.member.catalog.alerting().topics.with_id("cpu", "a");
     assert_eq!(Vec::from_iter(alerts.iter().map(|alert| alert.ack.is_some())), [false, true]);
+}
+
+#[test]
+fn tasks_of_two_topics_escalate_separately_to_a_third() {
+    let escalation = json!({"after": "20s", "topic": "boss"});
+    let mut story = Story::with("escalate", escalation.clone());
+    story.apply(Command::DefineHandler { topic: "disk".into(), handler: spec("h", "escalate", escalation) });
+    story.apply(Command::DefineHandler {
+        topic: "boss".into(),
+        handler: spec("boss", "post", json!({"url": "u"})),
+    });
+    let of_disk = |event: &mut Event| {
+        event.task = "disk".into();
+        event.topics = vec!["disk".into()];
+    };
+
+    story.level("a", Critical).until(40).report("a", Critical, of_disk).until(50).report("a", Ok, of_disk);
+    story.until(100).report("a", Critical, of_disk).until(200);
+    assert_eq!(story.got, ["20 boss +a", "120 boss +a"]);
+}
+
+#[test]
+fn an_acknowledged_alert_that_improves_leaves_the_route_of_its_higher_level() {
+    let mut story =
+        Story::routed(json!({"routes": [{"matchers": ["severity=warning"], "receiver": "chat"}]}));
+    acknowledge(story.level("a", Critical).until(40)).level("a", Warning).until(200);
+    assert_eq!(story.got, ["30 webhook0 +a", "90 webhook0 -a"]);
+}
+
+#[test]
+fn a_silenced_alert_is_sent_although_another_task_with_its_id_has_recovered() {
+    let mut story = Story::with("post", json!({"url": "u"}));
+    story.silence("host=a", 100).level("a", Critical);
+    for level in [Warning, Ok] {
+        story.report("a", level, |event| event.task = "other".into());
+    }
+    assert_eq!(story.until(300).level("a", Ok).until(400).got, ["100 h +a", "310 h -a"]);
 }

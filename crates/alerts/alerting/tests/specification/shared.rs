@@ -18,6 +18,8 @@ pub struct SharedIds {
     /// By endpoint and host.
     last_level: BTreeMap<(String, usize), u8>,
     escalated: BTreeMap<AlertId, u8>,
+    /// When the other rule last had a higher level, whose reminders then stood for both.
+    outranked: BTreeMap<AlertId, i64>,
 }
 
 impl SharedIds {
@@ -37,7 +39,17 @@ impl SharedIds {
         }
     }
 
-    pub fn check(&self, model: &mut Model) {
+    /// The other rule takes over the escalated incidents of a deleted one, unless it has its own.
+    pub fn delete(&mut self, model: &Model, rule: usize) {
+        for ((_, host), level) in Vec::from_iter(self.escalated.extract_if(.., |(of, _), _| *of == rule)) {
+            let heir = self.escalated.entry((1 - rule, host)).or_default();
+            if *heir == 0 && model.level((1 - rule, host)) > 0 {
+                *heir = level;
+            }
+        }
+    }
+
+    pub fn check(&mut self, model: &mut Model) {
         let now = model.now;
         let is_overdue = |since: i64, delay| now > since.max(self.disturbed) + delay + 2 * RETRY;
 
@@ -46,8 +58,17 @@ impl SharedIds {
                 model.violations.entry(property).or_insert(format!("{what} at {now}: {id:?}"));
             };
 
+            let other = model.alerts.get(&(1 - rule, host)).copied().unwrap_or_default();
+            if other.level > alert.level && other.since < now {
+                self.outranked.insert(id, now);
+            }
+
             if alert.level > 0 {
-                let reminded = self.reminded.get(&host).map_or(alert.since, |at| alert.since.max(*at));
+                let reminded = self
+                    .reminded
+                    .get(&host)
+                    .max(self.outranked.get(&id))
+                    .map_or(alert.since, |at| alert.since.max(*at));
                 if is_overdue(reminded, REPEAT) {
                     violate(Property::MissedPage, REMINDED);
                 }
@@ -57,7 +78,6 @@ impl SharedIds {
                 continue;
             }
 
-            let other = model.alerts.get(&(1 - rule, host)).copied().unwrap_or_default();
             let has_ended = other.level == 0 && is_overdue(alert.since.max(other.since), 0);
             for endpoint in [REMINDED, ESCALATED] {
                 if has_ended && self.last_level.get(&(endpoint.to_owned(), host)) > Some(&0) {

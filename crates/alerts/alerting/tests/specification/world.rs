@@ -340,6 +340,10 @@ impl World {
     fn delete(&mut self, rule: usize) {
         self.apply(Command::RetireTask { id: name(rule) });
         self.stop(rule);
+        if let Some(shared) = &mut self.shared {
+            shared.delete(&self.model, rule);
+        }
+
         let mut orphans = Vec::new();
         for (topic, alerts) in self.member.catalog.alerting().topics.iter() {
             for (id, alert) in alerts.firing().filter(|(_, alert)| alert.source.task == name(rule)) {
@@ -467,7 +471,7 @@ impl World {
                 self.responses.get(&**name).is_some_and(|response| *response != Response::Accept);
         }
         self.model.check();
-        if let Some(shared) = &self.shared {
+        if let Some(shared) = &mut self.shared {
             shared.check(&mut self.model);
         }
     }

@@ -11,7 +11,7 @@ use crate::{Fact, Observation, PreparedTask, TaskOutput, points};
 use model::{Event, Level, Name, Time, Value};
 use parking_lot::Mutex;
 use pipeline::Task;
-use pipeline::nodes::alert::{Alert, Gap};
+use pipeline::nodes::alert::{Alert, DataGap};
 use pipeline::nodes::eval::Eval;
 use pipeline::nodes::from::From;
 use pipeline::nodes::r#where::Where;
@@ -226,7 +226,7 @@ impl Search<'_> {
 
     /// A gap in the data has prevented or delayed the expected event.
     fn gap(&self, fact: &Fact) -> Option<String> {
-        let is_cause = |gap: &Gap| {
+        let is_cause = |gap: &DataGap| {
             let has_id = fact.values.get("id").is_none_or(|id| *id == Value::str(&gap.id));
             let has_level = level_of(fact).is_none_or(|level| level == gap.level);
             let is_due = fact.time.is_none_or(|time| gap.due <= time);

@@ -77,6 +77,13 @@ fn a_step_of_one_members_clock_ends_no_silence_and_fires_no_timer() {
     });
 }
 
+/// The member that bootstraps a cluster has nobody to compare its clock with at first.
+async fn wait_for_comparison(scene: &Scene, member: u64) {
+    let is_fixed =
+        async || scene.on(member, async |engine| engine.options().clock.wall.read().is_fixed).await;
+    test_support::until_async("a comparison of clocks", is_fixed).await;
+}
+
 #[test]
 fn a_member_that_boots_with_a_wrong_clock_takes_the_time_of_the_others() {
     super::scene(async || {
@@ -85,6 +92,7 @@ fn a_member_that_boots_with_a_wrong_clock_takes_the_time_of_the_others() {
             scene.on(1, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
             scene.write(1, &["quiet"], CRITICAL).await;
 
+            wait_for_comparison(&scene, 1).await;
             scene.kill(2).await;
             scene.story.members[1].set_clock(2 * HOUR);
             scene.start(2).await;
@@ -106,8 +114,12 @@ fn a_member_that_boots_with_a_wrong_clock_takes_the_time_of_the_others() {
 fn an_isolated_member_follows_only_a_step_that_lasts() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
+        wait_for_comparison(&scene, 3).await;
         scene.kill_majority().await;
-        scene.on(3, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
+        scene
+            .on(3, async |engine| engine.isolated_engine().unwrap().put_silence(silence("quiet"), None).await)
+            .await
+            .unwrap();
 
         scene.story.members[2].set_clock(2 * HOUR);
         scene.write(3, &["quiet", "a"], CRITICAL).await;

@@ -23,7 +23,7 @@ pub(crate) mod warm_up;
 mod watched;
 
 pub use conflict::CONFLICT;
-pub use gaps::Gap;
+pub use gaps::DataGap;
 pub(crate) use memory::continue_clocks;
 pub use watched::Thresholds;
 
@@ -198,7 +198,7 @@ impl Alert {
     }
 
     /// The gaps in the data without which a pending period would have been completed.
-    pub fn delaying_gaps(&self) -> Vec<Gap> {
+    pub fn delaying_gaps(&self) -> Vec<DataGap> {
         self.gaps.get().map(|gaps| gaps.delaying()).unwrap_or_default()
     }
 }

@@ -13,7 +13,8 @@ use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::group::Group;
 use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, TimeOrder};
-use crate::observed::{Gap, Withheld};
+use crate::observation::Withheld;
+use crate::observed::Gap;
 use crate::properties;
 use crate::state::{AnyStates, States, Trailer};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
@@ -275,6 +276,8 @@ impl Stats {
         let withheld = cx.observation.and_then(|observation| observation.withheld.get(cx.name)).copied();
         let judged = match withheld {
             Some(Withheld::TooEarly) => return None,
+            // The queries of the other members may succeed.
+            Some(Withheld::QueriesFail) if self.isolation.is_some() => return None,
             Some(Withheld::QueriesFail) => Vec::new(),
             None => {
                 update_reporting(states, |counts| counts + 1);

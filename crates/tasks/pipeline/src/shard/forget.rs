@@ -2,7 +2,7 @@
 
 use super::Shard;
 use crate::group::Group;
-use crate::observed::GroupSelector;
+use crate::observation::GroupSelector;
 use model::{TagSet, Time};
 
 impl Shard {

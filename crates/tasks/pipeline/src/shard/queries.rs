@@ -8,7 +8,8 @@ use crate::nodes::barrier::Barrier;
 use crate::nodes::derivative::PreviousPoint;
 use crate::nodes::query::runs::Runs;
 use crate::nodes::stats::{Stats, placeholder};
-use crate::observed::{Gap, Withheld};
+use crate::observation::Withheld;
+use crate::observed::Gap;
 use crate::task::Task;
 use model::Time;
 
@@ -121,10 +122,11 @@ impl RunningTask {
         let mut lacks_result = false;
         for node in self.task.graph.above(deadman) {
             let Some(runs) = self.query_runs(node) else { continue };
-            if runs.progress.has_waited_since(interval_start) {
+            if runs.progress.keeps_failing_since(interval_start, now) {
                 return Some(Withheld::QueriesFail);
             }
-            lacks_result |= runs.progress.lacks_result_since(interval_start);
+            lacks_result |= runs.progress.lacks_result_since(interval_start)
+                || runs.progress.has_just_recovered(stats.interval(), now);
         }
 
         // The times of the last counts were moved past the time that was lost.

@@ -13,7 +13,7 @@ use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
 use crate::node::{Cx, Effects, NodeResponse, Timeliness, Turn};
 use crate::nodes::stats::note_groups;
-use crate::observed::Observation;
+use crate::observation::Observation;
 use crate::pieces::Pace;
 use crate::task::{Operator, Task};
 use lambda::Env;

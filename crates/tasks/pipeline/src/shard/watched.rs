@@ -4,7 +4,7 @@ use super::Shard;
 use super::observed::typed;
 use crate::group::Group;
 use crate::nodes::stats::PointCount;
-use crate::observed::{GroupSelector, Retirement, StoppedTask};
+use crate::observation::{GroupSelector, Retirement, StoppedTask};
 use crate::task::Task;
 use model::Time;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,6 @@
 
 use model::Time;
 use parking_lot::Mutex;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -59,6 +58,7 @@ struct State {
     setting: Option<Setting>,
     is_fixed: bool,
     recent_step: Option<Step>,
+    is_fast_forwarded: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +73,10 @@ impl State {
         let elapsed = at.duration_since(*self.started.get_or_insert(at)).as_nanos() as i64;
         let time_by = |setting: Setting| setting.0.saturating_add(elapsed);
         let machine = system.saturating_add(self.offset);
+        if self.is_fast_forwarded {
+            return WallReading { machine, now: machine, earliest: machine, is_fixed: false, elapsed };
+        }
+
         let of_machine = Setting(machine.saturating_sub(elapsed));
 
         let kept = self.setting.filter(|setting| self.is_fixed && of_machine.is_step_from(*setting));
@@ -109,6 +113,15 @@ impl WallClock {
         self.0.lock().offset = offset;
     }
 
+    /// Makes every step count as time that has passed. Tests of stored timers cannot wait for hours.
+    pub fn allow_fast_forward(&self) {
+        self.0.lock().is_fast_forwarded = true;
+    }
+
+    pub fn is_fast_forwarded(&self) -> bool {
+        self.0.lock().is_fast_forwarded
+    }
+
     pub fn read(&self) -> WallReading {
         self.0.lock().read(system_time(), Instant::now())
     }
@@ -131,19 +144,6 @@ impl WallClock {
     /// Follows the machine's clock again.
     pub fn release(&self) {
         self.0.lock().is_fixed = false;
-    }
-}
-
-impl super::Clock {
-    /// Forgets the times that were given while the wall clock was ahead. Each shard's sequencer keeps its own log in order.
-    pub fn rewind(&self) {
-        self.last.fetch_min(self.wall.now(), Relaxed);
-    }
-}
-
-impl From<WallClock> for super::Clock {
-    fn from(wall: WallClock) -> Self {
-        Self { wall, ..Self::default() }
     }
 }
 

@@ -62,7 +62,7 @@ impl<'a> Survey<'a> {
         };
 
         let current = match group {
-            Some(group) => current_alerts(state, group, entry, context.now),
+            Some(group) => current_alerts(state, group, entry, context),
             None => BTreeMap::new(),
         };
 
@@ -178,8 +178,9 @@ fn current_alerts<'a>(
     state: &'a Alerting,
     group: &'a Group,
     entry: &'a LogEntry,
-    now: Time,
+    context: Context<'_>,
 ) -> BTreeMap<u64, CurrentAlert<'a>> {
+    let now = context.now;
     let mut alerts: BTreeMap<u64, CurrentAlert<'a>> = BTreeMap::new();
     for key in &group.alerts {
         let Some(alert) = state.topics.by_key(key) else { continue };
@@ -194,6 +195,14 @@ fn current_alerts<'a>(
 
         let listed = entry.listed_alert(id);
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
+            // It must not page together with a confirmed alert of its group. No source reports a summary.
+            if listed.is_none()
+                && !alert.source.is_summary()
+                && let Some(hold) = context.downtime_hold(state, alert)
+            {
+                return Some(hold);
+            }
+
             let has = notified_level(state, alert, entry, listed);
             if has == alert.level() && state.may_have_recovered_elsewhere(key) {
                 return Some(Hold::Unconfirmed);
@@ -234,8 +243,8 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, no
         return Fate::Firing(None);
     }
 
-    // Another level has other labels. The old ones end only when the new ones can be sent.
-    if (is_in_group || is_same_occurrence)
+    // Another level has other labels. The old ones end only when the new ones can be sent, or somebody attends to them.
+    if (is_in_group || (is_same_occurrence && alert.ack.is_none()))
         && let Some(hold) = state.hold(HoldScope::GroupPlan, &key.topic, alert, now)
     {
         return Fate::Firing(Some(hold));

@@ -8,7 +8,7 @@ use crate::plan::group::next_flush;
 use crate::plan::{Action, Plan, Reason};
 use crate::results::Outcome;
 use crate::subscription::DeliveryMode;
-use alert_types::Escalate;
+use alert_types::{Escalate, Role};
 use model::{Level, Time};
 
 impl<'a> Case<'a> {
@@ -17,12 +17,40 @@ impl<'a> Case<'a> {
             return self.escalate_each(escalate);
         }
 
-        let Some(interval) = self.reminder_interval() else { return self.plan() };
+        if !matches!(self.subscription.handler.role, Role::Deliver) {
+            return self.plan();
+        }
+
         let must_catch_up = self.entry.is_behind() && !self.has_higher_alert();
         if must_catch_up && self.hold().is_none() {
             return self.plan();
         }
-        self.remind_of_highest(interval)
+        if let Some(plan) = self.catch_up_withheld() {
+            return plan;
+        }
+
+        match self.reminder_interval() {
+            Some(interval) => self.remind_of_highest(interval),
+            None => self.earliest([]),
+        }
+    }
+
+    /// After another task's event, the log no longer shows that a silence or an inhibitor has withheld an alert.
+    fn catch_up_withheld(&self) -> Option<Plan> {
+        let has = self.entry.level_instead_of(self.alert.level()).unwrap_or(self.alert.level());
+        let is_missing = |case: &Case<'_>| {
+            let was_withheld =
+                matches!(case.alert.withheld.as_deref(), Some(Hold::Silenced(_) | Hold::Inhibited(_)));
+            let was_dropped = self.entry.since >= Some(case.alert.phase.since);
+            was_withheld
+                && !was_dropped
+                && case.alert.level() > has
+                && case.hold().is_none()
+                && case.matches(has)
+        };
+
+        let missing = self.of_each_task().filter(is_missing).max_by_key(|case| case.alert.level())?;
+        Some(missing.catch_up(has))
     }
 
     fn of_each_task(&self) -> impl Iterator<Item = Case<'a>> {
@@ -50,16 +78,24 @@ impl<'a> Case<'a> {
         let plans = cases.iter().filter(|case| Some(case.alert.level()) == highest).map(|case| {
             // Intervals count from the start of the level, so that the events of the other tasks postpone nothing.
             let first = self.context.plausible(case.alert.phase.since).max(0).saturating_add(interval);
-            case.remind(next_flush(first, interval, self.notified_at().saturating_add(1)))
+            case.remind(next_flush(first, interval, case.reminded_until(interval).saturating_add(1)))
         });
         self.earliest(plans)
+    }
+
+    /// The event of another task can have taken the place of a reminder that was due at about the same time.
+    fn reminded_until(&self, interval: Time) -> Time {
+        let last = self.notified_at();
+        let was_lower =
+            self.entry.sent.is_some_and(|sent| sent.at == last && sent.level < self.alert.level());
+        if was_lower { last.saturating_sub(interval / 4) } else { last }
     }
 
     fn escalate_each(&self, escalate: &Escalate) -> Plan {
         let mut plans = Vec::new();
         for case in self.of_each_task() {
             let alert = case.alert;
-            let escalated = self.state.escalated_level(&escalate.topic, alert);
+            let escalated = case.escalated_level(escalate);
             let is_wanted = !alert.is_firing() || case.matches_change();
             if escalated == alert.level() || !is_wanted || case.hold().is_some() {
                 continue;

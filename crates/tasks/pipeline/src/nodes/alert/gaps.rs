@@ -12,7 +12,7 @@ const GAPS_MAX: usize = 1000;
 
 /// A gap that has restarted the pending period of a level.
 #[derive(Clone, Debug)]
-pub struct Gap {
+pub struct DataGap {
     /// The alert's ID.
     pub id: String,
     pub level: Level,
@@ -28,8 +28,8 @@ pub(super) struct GapLog(Mutex<Gaps>);
 #[derive(Debug, Default)]
 struct Gaps {
     /// By group and level: gaps since which the condition has held, and whose period is not due yet.
-    undecided: BTreeMap<(u32, Level), Gap>,
-    delaying: Vec<Gap>,
+    undecided: BTreeMap<(u32, Level), DataGap>,
+    delaying: Vec<DataGap>,
 }
 
 impl GapLog {
@@ -38,7 +38,7 @@ impl GapLog {
         let mut gaps = self.lock();
         for (level, since) in clocks.starts() {
             let due = since.saturating_add(pending);
-            let gap = Gap { id: clocks.id().to_owned(), level, times: times.clone(), due };
+            let gap = DataGap { id: clocks.id().to_owned(), level, times: times.clone(), due };
             gaps.undecided.entry((group, level)).or_insert(gap);
         }
     }
@@ -61,7 +61,7 @@ impl GapLog {
         }
     }
 
-    pub fn delaying(&self) -> Vec<Gap> {
+    pub fn delaying(&self) -> Vec<DataGap> {
         self.lock().delaying.clone()
     }
 

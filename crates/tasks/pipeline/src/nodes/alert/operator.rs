@@ -18,7 +18,7 @@ use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
 use super::suppressed::{Observation, Search, SuppressedPoint};
 use super::templates::{Subject, Templates};
-use super::timeline::series_key;
+use super::timeline::{GAP_MAX, series_key};
 use super::warm_up::WarmUp;
 use super::watched::WatchedValue;
 use super::{Alert, InhibitRule};
@@ -196,6 +196,12 @@ impl Node for Operator {
     }
 
     fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {
+        if self.delays.pending > 0 && gap.unobserved > GAP_MAX {
+            for group in states.used() {
+                states.get(group).timeline.note_downtime();
+            }
+        }
+
         if gap.step < 0 {
             for group in states.used() {
                 states.get(group).correct_times(gap);

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const MINUTE: i64 = 60_000_000_000;
 
 /// A gap of this length is observed time for every series: Prometheus' lookback of five minutes, with a margin for jitter.
-const GAP_MAX: i64 = 11 * MINUTE / 2;
+pub(super) const GAP_MAX: i64 = 11 * MINUTE / 2;
 
 /// A series that reports rarely may have a gap of this many of its intervals.
 const INTERVALS_MAX: i64 = 4;
@@ -146,6 +146,16 @@ impl Timeline {
         None
     }
 
+    /// After downtime of the server, the next interval does not show how often a new series reports.
+    pub(super) fn note_downtime(&mut self) {
+        if self.newest.is_some() {
+            self.interval = self.interval.max(1);
+        }
+        for series in &mut self.series {
+            series.interval = series.interval.max(1);
+        }
+    }
+
     /// Counts a gap within a pending period. Returns false if the period is to continue.
     pub(super) fn restarts(&mut self) -> bool {
         self.restarts = self.restarts.saturating_add(1);
@@ -175,6 +185,14 @@ mod tests {
     /// Each point is its series and its timestamp in minutes. All are in the past.
     fn add_all(timeline: &mut Timeline, points: &[(u64, i64)]) -> Vec<Arrival> {
         points.iter().map(|(key, time)| timeline.add(*key, time * MINUTE, 10_000 * MINUTE, 0)).collect()
+    }
+
+    #[test]
+    fn downtime_is_no_first_interval() {
+        let mut timeline = Timeline::default();
+        timeline.add(1, 0, 0, 0);
+        timeline.note_downtime();
+        assert_eq!(timeline.add(1, 600 * MINUTE, 600 * MINUTE, 0), Arrival::AfterGap);
     }
 
     #[test]

@@ -1,0 +1,40 @@
+//! Recognizes downtime. An idle server writes nothing, so no record says when it stopped. But a page that is long overdue
+//! proves that nobody was there to send it, whereas a restart or a failover leaves none.
+
+use super::takeover::groups_of;
+use crate::Alerting;
+use crate::downtime::Downtime;
+use crate::log::GroupKey;
+use crate::plan::{Context, LatestValues, plan, underlying_alerts};
+use model::Time;
+
+const OVERDUE_AFTER: Time = 600_000_000_000;
+
+impl Alerting {
+    /// Call it before this member begins to notify, after a start or a time without quorum.
+    pub fn find_downtime(&self, now: Time) -> Option<Downtime> {
+        let context = Context { now, released: None, latest: &LatestValues::new() };
+        let mut groups = self.log.receivers().keys().flat_map(|id| groups_of(self, *id));
+        groups
+            .any(|key| is_overdue(self, &key, context))
+            .then_some(Downtime { ended: now, revision: self.revision })
+    }
+}
+
+fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
+    // A failing receiver, a rejoin or a silence explains a delay too.
+    let entry = state.log.get(key);
+    if entry.failure.is_some() || entry.sent.is_some_and(|sent| sent.isolated) {
+        return false;
+    }
+
+    let long_ago = 0..context.now - OVERDUE_AFTER;
+    if !plan(state, key, context).page_due_since().is_some_and(|due| long_ago.contains(&due)) {
+        return false;
+    }
+
+    underlying_alerts(state, key, context).into_iter().all(|alert| {
+        let labels = state.labels(&alert.source.topic, alert);
+        state.holds.silences.last_covered(&labels, context.now).is_none_or(|end| long_ago.contains(&end))
+    })
+}
