@@ -335,9 +335,13 @@ impl Alerting {
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
+
+            // While the server's clock is behind the sender's, a manual recovery has the time of the alert itself.
+            let follows_own_end =
+                self.has_version_5 && before.origin == Origin::Ended && event.state.time == before.state.time;
             let repeats_time = event.identity.shard == NO_SHARD
                 && event.via.is_empty()
-                && event.state.time < before.state.time;
+                && (event.state.time < before.state.time || follows_own_end);
 
             // Groups that share an ID can change its level several times with one timestamp.
             let shares_time = event.state.time == before.state.time

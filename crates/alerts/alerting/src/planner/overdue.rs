@@ -5,7 +5,7 @@ use super::takeover::groups_of;
 use crate::Alerting;
 use crate::downtime::Downtime;
 use crate::log::GroupKey;
-use crate::plan::{Context, LatestValues, plan, underlying_alerts};
+use crate::plan::{Context, LatestValues, Reason, plan, underlying_alerts};
 use model::Time;
 
 const OVERDUE_AFTER: Time = 600_000_000_000;
@@ -29,7 +29,13 @@ fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
     }
 
     let long_ago = 0..context.now - OVERDUE_AFTER;
-    if !plan(state, key, context).page_due_since().is_some_and(|due| long_ago.contains(&due)) {
+    let plan = plan(state, key, context);
+    if !plan.page_due_since().is_some_and(|due| long_ago.contains(&due)) {
+        return false;
+    }
+
+    // A restore forgets the failed attempts of queued events, so only an old backup counts.
+    if plan.reason == Reason::Firing && entry.is_behind() && !long_ago.contains(&state.clock) {
         return false;
     }
 

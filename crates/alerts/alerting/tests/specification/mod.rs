@@ -169,6 +169,7 @@ fn rare_sequences() {
     let b = (0, 1);
     for steps in [
         vec![Level((1, 0), 2), Level(a, 2), Wait(3), Delete(0)],
+        vec![Clock(-1), Level((2, 0), 3), Wait(1), Resolve((2, 0)), Wait(2), Level((2, 0), 3)],
         vec![
             Respond("escalated", Response::Refuse),
             Level(a, 2),

@@ -225,6 +225,12 @@ impl World {
             }
             Step::Clock(hours) => {
                 self.skew = hours * 3600;
+                // The next reminder of each incident may come early.
+                for incident in
+                    self.model.endpoints.values_mut().flat_map(|endpoint| endpoint.incidents.values_mut())
+                {
+                    incident.at = 0;
+                }
                 self.disturb();
             }
             Step::Respond(endpoint, response) => _ = self.responses.insert(endpoint, response),

@@ -125,6 +125,8 @@ counted! {
         OutOfOrder,
         /// An event after a late point of its host has the right level, but another time, duration or sum.
         ShiftedByLatePoints,
+        /// The event of a sum is missing, because a member with a share of the points has backfilled its window.
+        SumOfShare,
         /// A level was still queued in a member when it rejoined, and the cluster had a later event by the time of its backfill.
         OvertakenBeforeBackfill,
         /// A late duplicate from a member that crashed before it could report it.

@@ -196,6 +196,7 @@ impl Story {
             overtaken,
             has_share: rejoins.has_share,
             late_since: self.late_since(),
+            isolated_since: times_by_host(|writer| self.log.first_isolated(writer)),
         };
         let mut verdict = reference.compare(&rows, &levels(&agreed), &self.sink.arrivals(), &evidence);
         self.unkeyed.check(client, &mut verdict).await;
@@ -237,13 +238,10 @@ impl Story {
 
     /// See [`Evidence::late_since`].
     fn late_since(&self) -> BTreeMap<String, String> {
-        let mut late_since = BTreeMap::new();
-        for writer in 0..WRITERS {
+        times_by_host(|writer| {
             let scattered = self.log.first_isolated(writer).filter(|_| self.is_scattered);
-            let Some(body) = (if self.is_reordered { Some(0) } else { scattered }) else { continue };
-            late_since.extend(points::hosts(writer).map(|host| (format!("h{host}"), points::time(body))));
-        }
-        late_since
+            if self.is_reordered { Some(0) } else { scattered }
+        })
     }
 
     /// Forgets the old notifications that a former owner of a topic sent just before it crashed.
@@ -283,6 +281,16 @@ impl Story {
             member.kill(false).await;
         }
     }
+}
+
+/// Gives each host the time of the body that is chosen for its writer.
+fn times_by_host(body_of: impl Fn(u64) -> Option<u64>) -> BTreeMap<String, String> {
+    let mut times = BTreeMap::new();
+    for writer in 0..WRITERS {
+        let Some(body) = body_of(writer) else { continue };
+        times.extend(points::hosts(writer).map(|host| (format!("h{host}"), points::time(body))));
+    }
+    times
 }
 
 /// Keys and values of all that a member has agreed on, once it has rejoined and no notification is pending or held back.

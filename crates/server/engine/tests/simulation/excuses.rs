@@ -21,6 +21,7 @@ impl Excuse {
             }
             Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
+            Excuse::SumOfShare => (AVAILABILITY, "skip the windows that its backfill closes"),
             Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
@@ -50,6 +51,7 @@ impl Excuse {
             | Excuse::ShiftedByMissingPoints
             | Excuse::MissingBeforeProvisional
             | Excuse::ShiftedByLatePoints
+            | Excuse::SumOfShare
             | Excuse::OutOfOrder
             | Excuse::OvertakenBeforeBackfill
             | Excuse::ResolvedBeforeMerge

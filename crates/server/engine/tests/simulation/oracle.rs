@@ -56,6 +56,8 @@ pub struct Evidence {
     pub has_share: bool,
     /// The time of the first point that may have reached the cluster after a later one, by host.
     pub late_since: BTreeMap<String, String>,
+    /// The time of the first point that was written while a member was isolated, by host.
+    pub isolated_since: BTreeMap<String, String>,
 }
 
 /// The levels of the firing alerts of [`TOPIC`], by id.

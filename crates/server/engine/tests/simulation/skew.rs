@@ -81,7 +81,7 @@ fn a_step_of_one_members_clock_ends_no_silence_and_fires_no_timer() {
 async fn wait_for_comparison(scene: &Scene, member: u64) {
     let is_fixed =
         async || scene.on(member, async |engine| engine.options().clock.wall.read().is_fixed).await;
-    test_support::until_async("a comparison of clocks", is_fixed).await;
+    until_async("a comparison of clocks", is_fixed).await;
 }
 
 #[test]

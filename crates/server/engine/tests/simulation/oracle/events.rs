@@ -12,6 +12,7 @@ struct Comparison<'a> {
     expected: BTreeMap<&'a EventKey, Value>,
     evidence: &'a Evidence,
     late_since: Option<&'a str>,
+    isolated_since: Option<&'a str>,
     /// The notifications that have been checked.
     earlier: Vec<&'a Arrival>,
     /// Each explains the previous level of one notification.
@@ -32,6 +33,7 @@ pub fn compare(
         expected: expected.map(|(key, event)| (key, event.parse().expect("JSON"))).collect(),
         evidence,
         late_since: evidence.late_since.get(host).map(String::as_str),
+        isolated_since: evidence.isolated_since.get(host).map(String::as_str),
         earlier: Vec::new(),
         unused_merges: evidence.merged.iter().collect(),
         verdict,
@@ -203,14 +205,19 @@ impl Comparison<'_> {
     }
 
     fn excuse_for_missing(&self, (id, time, level): &EventKey) -> Option<Excuse> {
+        // The view is that of the whole member, so this includes hosts that are pinned beside writers that are not.
+        let is_backfilled = self.isolated_since.is_some_and(|since| since <= time.as_str());
+        if self.evidence.has_share && is_backfilled && id.starts_with("windows/") {
+            return Some(Excuse::SumOfShare);
+        }
+
         let mut later = self.earlier.iter().filter(|other| other.time() > time.as_str());
         if !self.follows_late_point(time) {
             // A pending notification is dropped once an isolated member has sent a later one.
             return later.any(|other| other.is_provisional()).then_some(Excuse::MissingBeforeProvisional);
         }
 
-        let is_sum_of_share = self.evidence.has_share && id.starts_with("windows/");
-        if level == OK || is_sum_of_share || self.earlier.iter().any(|other| other.level() == level) {
+        if level == OK || self.earlier.iter().any(|other| other.level() == level) {
             return Some(Excuse::ShiftedByLatePoints);
         }
 
