@@ -55,3 +55,10 @@ fn a_source_that_reports_rarely_has_its_reminders_after_five_minutes() {
 fn the_restart_of_an_idle_server_delays_no_reminder() {
     assert_eq!(resumed_at(340).until(400).got, ["350 webhook0 +a", "350 webhook0 +b"]);
 }
+
+#[test]
+fn an_unconfirmed_new_level_does_not_resolve_its_group() {
+    let mut story = Story::routed(json!({}));
+    resume(story.level("a", Critical).until(40).level("a", Warning), 36_000);
+    assert_eq!(story.until(36_100).got, ["30 webhook0 +a"]);
+}

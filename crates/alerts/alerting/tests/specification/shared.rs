@@ -59,7 +59,11 @@ impl SharedIds {
             };
 
             let other = model.alerts.get(&(1 - rule, host)).copied().unwrap_or_default();
-            if other.level > alert.level && other.since < now {
+
+            // The model also holds rule 1 while the tree inhibits it, but handlers still get it then.
+            let is_other_inhibited =
+                rule == 0 && model.alerts.get(&(2, host)).is_some_and(|source| source.level > 0);
+            if other.level > alert.level && (other.since < now || is_other_inhibited) {
                 self.outranked.insert(id, now);
             }
 

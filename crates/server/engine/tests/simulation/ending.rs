@@ -183,6 +183,11 @@ impl Story {
             Err(why) => return vec![why],
         };
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
+        if let Some(member) = agreed.stalled().first() {
+            // The return of its duties is a handover, which the deadlines of a calm cluster do not allow for.
+            return vec![format!("{} is still on probation", name(*member))];
+        }
+
         let rejoins = self.pager.as_ref().map(Pager::rejoins).unwrap_or_default();
         let accepted =
             agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));

@@ -9,7 +9,7 @@ use crate::record::Origin;
 use crate::scripts::TaskState;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::EventKey;
-use model::{Level, Name, TagSet, Time};
+use model::{Level, Name, TagSet};
 use routing::Timing;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ impl<'a> Survey<'a> {
         let mut former = BTreeMap::new();
         for (id, listed) in entry.listed() {
             if !current.contains_key(id) {
-                let fate = fate(state, group, listed, context.now);
+                let fate = fate(state, group, listed, context);
                 former.insert(*id, FormerAlert { listed: as_known(state, listed), fate });
             }
         }
@@ -225,7 +225,12 @@ fn notified_level(state: &Alerting, alert: &Alert, entry: &LogEntry, listed: Opt
     if has_occurrence || is_inherited { listed.alert.level } else { Level::Ok }
 }
 
-fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, now: Time) -> Fate<'a> {
+fn fate<'a>(
+    state: &'a Alerting,
+    group: Option<&Group>,
+    listed: &ListedAlert,
+    context: Context<'_>,
+) -> Fate<'a> {
     let key = &listed.key;
     if let Some(hold) = state.recovery_hold(key) {
         return Fate::Firing(Some(hold));
@@ -245,7 +250,9 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &ListedAlert, no
 
     // Another level has other labels. The old ones end only when the new ones can be sent, or somebody attends to them.
     if (is_in_group || (is_same_occurrence && alert.ack.is_none()))
-        && let Some(hold) = state.hold(HoldScope::GroupPlan, &key.topic, alert, now)
+        && let Some(hold) = state
+            .hold(HoldScope::GroupPlan, &key.topic, alert, context.now)
+            .or_else(|| context.downtime_hold(state, alert))
     {
         return Fate::Firing(Some(hold));
     }
