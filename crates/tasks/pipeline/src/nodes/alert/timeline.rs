@@ -192,7 +192,7 @@ mod tests {
         let mut timeline = Timeline::default();
         timeline.add(1, 0, 0, 0);
         timeline.note_downtime();
-        assert_eq!(timeline.add(1, 600 * MINUTE, 600 * MINUTE, 0), Arrival::AfterGap);
+        assert_eq!(timeline.add(1, 600 * MINUTE, 600 * MINUTE, 0), AfterGap);
     }
 
     #[test]
