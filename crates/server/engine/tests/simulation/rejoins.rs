@@ -40,11 +40,6 @@ impl Rejoins {
                 .insert(event_key(&state.id, state.time, state.level), [engine.host.replicated.me].into());
         }
 
-        // A member that has restarted reports its queued events as doubtful, because it may have sent them.
-        if rejoining.options().is_quiet() {
-            seen.merged.extend(seen.queued.keys().cloned());
-        }
-
         for report in catalog.alerting().reports_after(0) {
             let Report::Alert { alert, entries, .. } = report else { continue };
             let receivers = catalog.alerting().log.receivers();
