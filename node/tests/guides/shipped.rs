@@ -28,6 +28,17 @@ const CHANGES: &[Change] = &[
         old: "$ kapacitor library list\n",
         new: "$ kapacitor library list | grep -E '^(burn_rate|disk_full_soon|error_ratio|silent_host|threshold|week_over_week) '\n",
     },
+    // A file without `default_urgency` gets a notice, on standard error.
+    Change {
+        release: "9233c7a7",
+        old: "$ kapacitor routes apply",
+        new: "$ 2> notices kapacitor routes apply",
+    },
+    Change {
+        release: "bd428ea9",
+        old: "$ kapacitor routes apply",
+        new: "$ 2> notices kapacitor routes apply",
+    },
 ];
 
 #[test]
