@@ -39,9 +39,9 @@ mod wechat;
 
 pub use file::{parse, read, read_with};
 
+use crate::BuildError;
 use crate::destination::Destination;
 use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
-use crate::{BuildError, ServiceProblem};
 use alert_types::{Delivery, HandlerSpec};
 use group::{Group, IntegrationContext};
 use model::Level;
@@ -172,10 +172,8 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
     });
 
     let Some((Sender { kind, connect }, send_resolved)) = found else {
-        return Ok(Arc::new(ServiceProblem {
-            why: "the routing tree no longer has it".to_owned(),
-            is_off: true,
-        }));
+        // The receiver may only have been renamed. After a failed attempt, the planner withdraws or readdresses the delivery.
+        return crate::web::unusable("the routing tree no longer has it".to_owned());
     };
     if services.disabled.contains(kind) {
         return Err(BuildError::Disabled(kind.to_owned()));

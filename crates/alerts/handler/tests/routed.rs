@@ -260,3 +260,17 @@ async fn a_response_that_repeats_the_request_reveals_no_secret() {
         "{error}"
     );
 }
+
+#[tokio::test]
+async fn a_page_is_not_dropped_if_its_receiver_is_renamed_as_the_attempt_starts() {
+    let receiver = accepting();
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    let webhook = format!("webhook_configs: [{{url: '{}'}}]", receiver.url());
+    let page = routed(&rig, &webhook, &["a"]);
+
+    let renamed = format!("route: {{receiver: team}}\nreceivers:\n  - name: team\n    {webhook}\n");
+    rig.deliverer.set_routes(Some(&Arc::new(handler::receivers::parse(&renamed).unwrap())));
+    assert!(rig.deliverer.submit(page));
+
+    assert!(rig.failure().await.contains("the routing tree no longer has it"));
+}
