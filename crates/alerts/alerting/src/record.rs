@@ -1,6 +1,7 @@
 //! The record of an alert.
 
 use crate::Hold;
+use crate::displaced::HANDOVER_MAX;
 use crate::received::{self, RECEIVED};
 use alert_types::notification::{UTC_OFFSET, string_pairs};
 use alert_types::{Ack, HandlerSpec, Labels, event_bytes};
@@ -80,7 +81,7 @@ pub struct Alert {
     /// Kept only where a notification may follow later.
     pub sample: Option<Arc<Sample>>,
     pub phase: Phase,
-    /// The preceding phase, if the alert was firing in it.
+    /// The preceding phase, if the alert was firing in it or [`Self::remember_recovery`] has kept it.
     pub previous: Option<Box<Phase>>,
     /// Unless 0, it distinguishes this occurrence from an earlier one with the same times.
     pub occurrence: u64,
@@ -243,6 +244,24 @@ impl Alert {
             }
             self.previous = before.is_firing().then(|| Box::new(before.phase.clone()));
         }
+    }
+
+    /// Keeps the recovery that precedes this occurrence, so that a later owner can tell whether it was due. After a short firing
+    /// phase that proves nothing, because an earlier recovery may still have been in flight.
+    pub(crate) fn remember_recovery(&mut self, before: &Alert) {
+        let fires_again = self.is_firing() && !before.is_firing();
+        let ended = before.previous.as_deref().filter(|phase| phase.routed.is_some());
+        let had_lasted =
+            ended.is_some_and(|phase| before.phase.since.saturating_sub(phase.since) > HANDOVER_MAX);
+
+        if fires_again && had_lasted {
+            self.previous = Some(Box::new(before.phase.clone()));
+        }
+    }
+
+    /// When the previous occurrence ended, if that is known.
+    pub(crate) fn recovered_at(&self) -> Option<Time> {
+        self.previous.as_deref().filter(|phase| phase.level == Level::Ok).map(|phase| phase.since)
     }
 
     pub fn keep_sample(&mut self, event: &Event) {

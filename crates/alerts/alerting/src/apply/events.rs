@@ -335,6 +335,9 @@ impl Alerting {
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
+            if self.has_version_5 {
+                alert.remember_recovery(before);
+            }
 
             // While the server's clock is behind the sender's, a manual recovery has the time of the alert itself.
             let follows_own_end =

@@ -93,6 +93,29 @@ fn an_alert_pages_again_if_it_fires_between_an_unrecorded_recovery_and_the_takeo
     assert_eq!(story.level("a", Critical).until(300).got, ["30 webhook0 +a", "151 webhook0 +a"]);
 }
 
+/// The number of notifications after a server is down from the second occurrence of `a` until second 1000.
+/// The group's flushes are at seconds 90, 150 and so on.
+fn pages_after_a_late_restart(recovers: i64, fires_again: i64) -> usize {
+    let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
+    story.level("a", Critical).until(recovers).level("a", Ok);
+
+    story.now = fires_again * SECOND;
+    let command = story.publication("a", Critical, |_| ());
+    story.member.apply(&command).unwrap();
+
+    story.member.restart();
+    story.owner = Owner::new(2);
+    story.now = 1000 * SECOND;
+    story.until(1200).got.len() - 1
+}
+
+#[test]
+fn an_alert_pages_again_after_an_unrecorded_recovery_however_late_the_takeover_is() {
+    assert_eq!(pages_after_a_late_restart(40, 91), 1);
+    assert_eq!(pages_after_a_late_restart(100, 151), 1);
+    assert_eq!(pages_after_a_late_restart(100, 110), 0, "no recovery was due");
+}
+
 #[test]
 fn an_alert_pages_again_if_it_flaps_after_an_unrecorded_recovery() {
     let (mut story, _) = after_an_unrecorded_recovery();

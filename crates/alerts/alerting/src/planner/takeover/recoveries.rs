@@ -88,14 +88,16 @@ impl Search<'_> {
 
         let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
         let first = recoveries.find(|at| Some(*at) >= notified_at);
-        let start = first.unwrap_or(now.saturating_sub(HANDOVER_MAX));
         let Some(alert) = self.state.topics.by_key(key) else {
-            return Some(start..now);
+            return Some(first.unwrap_or(now.saturating_sub(HANDOVER_MAX))..now);
         };
 
         if !alert.is_firing() {
             return Some(first.unwrap_or(alert.phase.since)..now);
         }
-        (alert.starts() > listed.alert.starts).then_some(start..alert.phase.first_since)
+
+        let fired_again = alert.phase.first_since;
+        let start = first.or(alert.recovered_at()).unwrap_or(fired_again.saturating_sub(HANDOVER_MAX));
+        (alert.starts() > listed.alert.starts).then_some(start..fired_again)
     }
 }
