@@ -13,6 +13,10 @@ use std::fmt;
 /// Every source may use this much, also after the limit has fallen below what is already firing.
 const SHARE_BYTES_MIN: u64 = 32 << 10;
 
+/// Senders choose the names of their rules, and could claim any number of shares. While this many rules have firing
+/// alerts, they have only the share of their topic.
+const RULES_MAX: usize = 500;
+
 /// What the memory of an alert is charged to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Account {
@@ -49,6 +53,11 @@ impl Account {
     }
 }
 
+/// The `alertname` of a received alert.
+pub(crate) fn rule_of(source: &Source) -> Option<&Name> {
+    (source.is_received() && !source.measurement.is_empty()).then_some(&source.measurement)
+}
+
 impl fmt::Display for Account {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -66,17 +75,34 @@ impl Capacity {
 }
 
 impl Alerting {
-    /// Whether a new alert gets a record. The last eighth of the memory is a reserve for the accounts that use less than
-    /// half of what is free, so each flood leaves most of it to the others.
-    pub fn has_capacity(&self, account: &Account) -> bool {
+    /// The bytes that a source may use now. The last eighth of the memory is a reserve for those that use less than half of
+    /// what is free, so each flood leaves most of it to the others.
+    fn share(&self) -> u64 {
         let max = self.capacity.bytes_max();
         let free = max.saturating_sub(self.topics.firing_bytes());
-        if free > max / 8 {
-            return true;
-        }
+        if free > max / 8 { u64::MAX } else { (free / 2).max(SHARE_BYTES_MIN) }
+    }
 
+    /// Whether any new alert of an account gets a record.
+    pub fn has_capacity(&self, account: &Account) -> bool {
         let is_built_in = matches!(account, Account::Topic(topic) if **topic == *BUILT_IN);
-        is_built_in || self.topics.firing_bytes_of(account) < (free / 2).max(SHARE_BYTES_MIN)
+        is_built_in || self.topics.firing_bytes_of(account) < self.share()
+    }
+
+    /// Whether a new alert gets a record. Each rule of the received alerts has a share of its own.
+    pub(crate) fn has_capacity_for(&self, source: &Source) -> bool {
+        self.has_capacity(&Account::of(source)) || self.is_rule_within(source, self.share())
+    }
+
+    fn is_rule_within(&self, source: &Source, share: u64) -> bool {
+        let Some(rule) = rule_of(source) else { return false };
+        let used = self.topics.firing_bytes_by_rule();
+        used.len() < RULES_MAX && used.get(rule).copied().unwrap_or(0) < share
+    }
+
+    /// The `alertname` of the received alerts that use the most memory.
+    pub fn largest_rule(&self) -> Option<&Name> {
+        self.topics.firing_bytes_by_rule().iter().max_by_key(|(_, bytes)| **bytes).map(|(rule, _)| rule)
     }
 
     /// The accounts that were refused a record, and still have no capacity.

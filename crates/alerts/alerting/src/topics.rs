@@ -1,6 +1,6 @@
 //! All topics, and which parts of them must be stored again.
 
-use crate::capacity::Account;
+use crate::capacity::{Account, rule_of};
 use crate::indexed::ChangedKeys;
 use crate::record::Source;
 use crate::topic::fixed_bytes;
@@ -23,6 +23,7 @@ pub struct Topics {
     bytes: usize,
     firing_bytes: u64,
     firing_bytes_by_account: BTreeMap<Account, u64>,
+    firing_bytes_by_rule: BTreeMap<Name, u64>,
     acks: usize,
     sample_bytes: u64,
     pub changed_definitions: BTreeSet<Name>,
@@ -126,6 +127,11 @@ impl Topics {
         self.firing_bytes_by_account.get(account).copied().unwrap_or(0)
     }
 
+    /// The memory of the firing received alerts, by `alertname`.
+    pub(crate) fn firing_bytes_by_rule(&self) -> &BTreeMap<Name, u64> {
+        &self.firing_bytes_by_rule
+    }
+
     pub fn sample_bytes(&self) -> u64 {
         self.sample_bytes
     }
@@ -202,19 +208,20 @@ impl Topics {
         if alert.is_firing() {
             self.firing_bytes += bytes as u64;
             *self.firing_bytes_by_account.entry(Account::of(&alert.source)).or_default() += bytes as u64;
+            if let Some(rule) = rule_of(&alert.source) {
+                *self.firing_bytes_by_rule.entry(rule.clone()).or_default() += bytes as u64;
+            }
         }
     }
 
     fn release(&mut self, id: &str, alert: &Alert) {
         let bytes = fixed_bytes(id) + alert.text_bytes();
         self.bytes -= bytes;
-        if alert.is_firing()
-            && let Entry::Occupied(mut used) = self.firing_bytes_by_account.entry(Account::of(&alert.source))
-        {
+        if alert.is_firing() {
             self.firing_bytes -= bytes as u64;
-            *used.get_mut() -= bytes as u64;
-            if *used.get() == 0 {
-                used.remove();
+            subtract(&mut self.firing_bytes_by_account, Account::of(&alert.source), bytes as u64);
+            if let Some(rule) = rule_of(&alert.source) {
+                subtract(&mut self.firing_bytes_by_rule, rule.clone(), bytes as u64);
             }
         }
     }
@@ -224,5 +231,15 @@ impl Topics {
         self.topics.remove(name);
         self.changed_definitions.insert(name.clone());
         self.changed_counts.insert(name.clone());
+    }
+}
+
+/// Removes a total that reaches zero.
+fn subtract<K: Ord>(totals: &mut BTreeMap<K, u64>, key: K, bytes: u64) {
+    if let Entry::Occupied(mut total) = totals.entry(key) {
+        *total.get_mut() -= bytes;
+        if *total.get() == 0 {
+            total.remove();
+        }
     }
 }

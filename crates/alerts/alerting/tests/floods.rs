@@ -38,6 +38,16 @@ fn receive(member: &mut Member, id: &str, level: Level, until: i64) -> Vec<(Leve
     notified(member, Command::ReceiveAlerts { alerts, now: 1, limits: OutboxLimits::default() })
 }
 
+/// Receives a firing alert of a Prometheus rule. Returns whether it is listed and routed.
+fn fire_rule(member: &mut Member, rule: &str, instance: u32) -> bool {
+    let id = format!("{rule}:instance={instance}");
+    let state = event(0, 0, &[], &id, Critical).state.clone();
+    let report = received::event(state, Ok, TagSet::new([("alertname", rule)]), Vec::new());
+    let alerts = vec![(report.into(), i64::MAX)];
+    notified(member, Command::ReceiveAlerts { alerts, now: 1, limits: OutboxLimits::default() });
+    member.catalog.alerting().topics.latest(RECEIVED, &id).is_some_and(|alert| alert.phase.routed.is_some())
+}
+
 fn relist(member: &mut Member, id: &str, revision: u64) {
     let events = vec![task_event(member, "flood", id, Critical, Critical)];
     member.apply(&Command::RelistAlerts { events, revision, now: 1 }).unwrap();
@@ -185,4 +195,31 @@ fn unlisted_received_alerts_fire_once_end_and_are_listed_by_a_renewal() {
     limit(&mut member, 2 * BYTES_MAX);
     assert_eq!(receive(&mut member, "97", Critical, i64::MAX), []);
     assert_eq!(["96", "97"].map(|id| member.catalog.alerting().topics.level(RECEIVED, id)), [Ok, Critical]);
+}
+
+#[test]
+fn a_flood_of_one_received_rule_leaves_the_others_their_shares() {
+    let mut member = Member::current();
+    limit(&mut member, BYTES_MAX);
+    for instance in 0..300 {
+        fire_rule(&mut member, "Flood", instance);
+    }
+
+    member.restart();
+    assert!(fire_rule(&mut member, "Quiet", 0));
+    assert!(!fire_rule(&mut member, "Flood", 299));
+    assert!(!fire_rule(&mut member, "Flood", 300));
+}
+
+#[test]
+fn a_flood_of_rule_names_gets_a_limited_number_of_shares() {
+    let mut member = Member::current();
+    limit(&mut member, BYTES_MAX);
+    for rule in 0..510 {
+        assert_eq!(fire_rule(&mut member, &format!("Rule{rule}"), 0), rule < 500, "{rule}");
+    }
+    assert_eq!(floods(&member), ["topic alertmanager"]);
+
+    receive(&mut member, "Rule0:instance=0", Ok, 0);
+    assert!(fire_rule(&mut member, "Rule509", 0));
 }

@@ -94,9 +94,16 @@ pub fn floods(catalog: &Catalog) -> Vec<Finding> {
             Account::Task(task) => ("task", &**task),
             Account::Topic(topic) => ("source_topic", &**topic),
         };
-        let message = format!(
+
+        let mut message = format!(
             "{account} has too many firing alerts: new ones reach handlers, but are not listed or routed"
         );
+        if *account == Account::Topic(catalog::received::RECEIVED.into())
+            && let Some(rule) = catalog.alerting().largest_rule()
+        {
+            message = format!("{message}; its largest rule is {rule}");
+        }
+
         let advice = "remove tags with many values from the rule's alerts, resolve those that cannot recover, or add memory";
         Finding::new(FindingKind::AlertsUnlisted, &[subject], Level::Critical, &message, advice)
     };
@@ -296,7 +303,8 @@ mod tests {
                 duration: 0,
                 level: Level::Critical,
             };
-            let event = catalog::received::event(state, Level::Ok, model::TagSet::empty(), Vec::new());
+            let tags = model::TagSet::new([("alertname", if id == 0 { "Quiet" } else { "Flood" })]);
+            let event = catalog::received::event(state, Level::Ok, tags, Vec::new());
             (std::sync::Arc::new(event), i64::MAX)
         };
         let alerts = (0..300).map(report).collect();
@@ -307,6 +315,7 @@ mod tests {
         catalog.apply(1, &limit(100_000)).unwrap();
         catalog.apply(2, &flood).unwrap();
         assert_eq!(floods(&catalog)[0].id, "alerts-unlisted:source_topic=alertmanager");
+        assert!(floods(&catalog)[0].message.ends_with("its largest rule is Flood"));
 
         catalog.apply(3, &limit(200_000)).unwrap();
         assert!(floods(&catalog).is_empty());

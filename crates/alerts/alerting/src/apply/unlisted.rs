@@ -73,7 +73,7 @@ impl Alerting {
 
     pub(super) fn allocate(&mut self, event: &Event, alert: &Alert) -> Allocation {
         let account = Account::of(&alert.source);
-        let has_capacity = self.has_capacity(&account);
+        let has_capacity = self.has_capacity_for(&alert.source);
         let has_overflowed = self.capacity.overflows.contains_key(&account);
         if !has_overflowed && (has_capacity || !alert.is_firing()) {
             return Allocation::default();
@@ -120,7 +120,7 @@ impl Alerting {
     /// Gives an unlisted alert the records that its first event would have left. Nothing enters a queue.
     pub(super) fn list_if_possible(&mut self, event: &Event) {
         let mut alert = Alert::new(event, self.revision, self.clock);
-        if !self.has_capacity(&Account::of(&alert.source)) {
+        if !self.has_capacity_for(&alert.source) {
             return;
         }
         alert.keep_sample(event);
