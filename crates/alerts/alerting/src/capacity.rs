@@ -5,7 +5,7 @@
 
 use crate::Alerting;
 use crate::record::{BUILT_IN, Source};
-use model::Name;
+use model::{Event, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -92,6 +92,11 @@ impl Alerting {
     /// Whether a new alert gets a record. Each rule of the received alerts has a share of its own.
     pub(crate) fn has_capacity_for(&self, source: &Source) -> bool {
         self.has_capacity(&Account::of(source)) || self.is_rule_within(source, self.share())
+    }
+
+    /// Whether a new received alert may exceed [`crate::received::RECEIVED_MAX`], because its rule has only a few.
+    pub fn is_of_small_rule(&self, report: &Event) -> bool {
+        self.has_version_5 && self.is_rule_within(&Source::of(report), SHARE_BYTES_MIN)
     }
 
     fn is_rule_within(&self, source: &Source, share: u64) -> bool {

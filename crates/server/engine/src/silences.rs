@@ -80,11 +80,22 @@ impl Engine {
         };
 
         let mut result = Ok(());
-        for mut alerts in command_parts(alerts, |(event, _)| event) {
+        for alerts in command_parts(alerts, |(event, _)| event) {
             match receive(alerts.clone()).await {
                 Err(rejected @ TaskError::Invalid(_)) => {
-                    alerts.retain(|(event, _)| engine.catalog().deadline(&event.state.id).is_some());
-                    receive(alerts).await?;
+                    let (known, mut new): (Vec<_>, Vec<_>) = alerts
+                        .into_iter()
+                        .partition(|(event, _)| engine.catalog().deadline(&event.state.id).is_some());
+                    receive(known).await?;
+
+                    // These are proposed separately, because their reserve may be full too.
+                    new.retain(|(event, _)| engine.catalog().alerting().is_of_small_rule(event));
+                    if !new.is_empty() {
+                        match receive(new).await {
+                            Ok(()) | Err(TaskError::Invalid(_)) => {}
+                            Err(error) => return Err(error),
+                        }
+                    }
                     result = Err(rejected);
                 }
                 other => other?,

@@ -382,7 +382,7 @@ async fn an_alert_from_two_prometheus_servers_does_not_flap() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_recovery_is_accepted_beside_alerts_that_exceed_the_limit() {
+async fn recoveries_and_small_rules_are_accepted_beside_alerts_that_exceed_the_limit() {
     let server = Server::start().await;
     let engine = &server.member.engine;
     let now = engine::clock::wall();
@@ -396,5 +396,12 @@ async fn a_recovery_is_accepted_beside_alerts_that_exceed_the_limit() {
     engine.receive_alerts((1..catalog::received::RECEIVED_MAX).map(named).collect()).await.expect("accepted");
     assert!(engine.receive_alerts([vec![named(0)], prometheus_alert(now, -300, -1)].concat()).await.is_err());
     assert_eq!(engine.catalog().alerting().topics.level(RECEIVED, "Down"), Level::Ok);
+
+    engine.receive_alerts(vec![named(0)]).await.expect("it takes the place of the recovered alert");
+    let (mut of_other_rule, until) = named(100_000);
+    std::sync::Arc::make_mut(&mut of_other_rule).name = "Other".into();
+    assert!(engine.receive_alerts(vec![(of_other_rule, until), named(100_001)]).await.is_err());
+    assert_eq!(engine.catalog().alerting().topics.level(RECEIVED, "100000"), Level::Critical);
+    assert!(engine.catalog().deadline("100001").is_none());
     server.member.stop().await;
 }

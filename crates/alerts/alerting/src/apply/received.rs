@@ -14,6 +14,9 @@ const SENDER_LAG: Time = 90_000_000_000;
 /// Alerts that one command expires.
 const EXPIRED_MAX: usize = 1000;
 
+/// Alerts beyond [`RECEIVED_MAX`] that are accepted from small rules, so that another rule's flood does not block them.
+const RESERVED_MAX: usize = 5000;
+
 fn renewed(known: &Alert, report: &Event) -> Alert {
     let mut renewed = known.refreshed(report);
     renewed.phase.routed.get_or_insert_with(|| report.tags.clone());
@@ -33,12 +36,7 @@ impl Alerting {
         alerts: &[(Arc<Event>, Time)],
         context: ApplyContext,
     ) -> Result<QueueChanges, Error> {
-        let is_new = |state: &EventState| {
-            state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
-        };
-
-        let free = RECEIVED_MAX.saturating_sub(self.deadlines.ids().len());
-        if alerts.len() > free && alerts.iter().filter(|(event, _)| is_new(&event.state)).count() > free {
+        if self.exceeds_received_max(alerts) {
             return Err(Error::TooManyAlerts(RECEIVED_MAX));
         }
 
@@ -72,6 +70,22 @@ impl Alerting {
             self.clock = context.now;
         }
         Ok(published)
+    }
+
+    fn exceeds_received_max(&self, alerts: &[(Arc<Event>, Time)]) -> bool {
+        let firing = self.deadlines.ids().len();
+        if firing + alerts.len() <= RECEIVED_MAX {
+            return false;
+        }
+
+        let is_new = |state: &EventState| {
+            state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
+        };
+        let new: Vec<_> = alerts.iter().filter(|(event, _)| is_new(&event.state)).collect();
+
+        let may_use_reserve = new.iter().all(|(event, _)| self.is_of_small_rule(event));
+        let max = if may_use_reserve { RECEIVED_MAX + RESERVED_MAX } else { RECEIVED_MAX };
+        new.len() > max.saturating_sub(firing)
     }
 
     /// Reports may overtake each other. Also, several Prometheus servers report one alert, each with its own start.
