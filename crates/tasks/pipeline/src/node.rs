@@ -374,8 +374,20 @@ pub type ListedIds = BTreeMap<Name, BTreeSet<Name>>;
 pub enum WantedAlerts<'a> {
     /// Those with these IDs, for reminders.
     Reminded(&'a BTreeSet<String>),
-    /// Those without a record. `left` counts down how many more are wanted.
-    Unlisted { listed: &'a ListedIds, left: &'a Cell<usize> },
+    /// Those without a record. `left` counts down how many more are wanted. `awaits_point` is set if only a group's next
+    /// point can show whether it has one.
+    Unlisted { listed: &'a ListedIds, left: &'a Cell<usize>, awaits_point: &'a Cell<bool> },
+}
+
+/// What a search for unlisted alerts leaves for the next one, from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SearchOutcome {
+    /// Every firing alert has a record.
+    Complete,
+    /// Some alerts may still have none.
+    Incomplete,
+    /// It has stopped at its limit.
+    Truncated,
 }
 
 /// The input of [`Node::latest`].

@@ -9,7 +9,7 @@ use alerting::Alerting;
 use alerting::capacity::Account;
 use catalog::Command;
 use model::{Event, Name};
-use pipeline::node::ListedIds;
+use pipeline::node::{ListedIds, SearchOutcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,15 +23,58 @@ const EVENT_BYTES: usize = 4 << 10;
 
 const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The interval doubles up to this while a search waits for the next points of some groups.
+const SEARCH_INTERVAL_MAX: Duration = Duration::from_secs(300);
+
 /// How long a search for unlisted alerts waits for a busy worker.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Alerts that one search takes from each shard.
 const FOUND_MAX: usize = 500;
 
-/// How long the searches continue while there is capacity. An alert is found only after its next point, and some series
-/// report once a day.
-const SEARCH_PERIOD: Duration = Duration::from_secs(25 * 3600);
+/// How long an account with capacity may still have unlisted alerts. An alert is listed only after its next point, and some
+/// series report once a day.
+const OVERFLOW_PERIOD: Duration = Duration::from_secs(25 * 3600);
+
+/// When this member searches its shards for the unlisted alerts of one task.
+struct Search {
+    scope: SearchScope,
+    interval: Duration,
+    /// `None` once it is complete.
+    due: Option<Instant>,
+}
+
+/// A search starts again when this changes.
+#[derive(Clone, PartialEq)]
+struct SearchScope {
+    /// See [`alerting::capacity::Overflow::revision`].
+    revision: u64,
+    shards: Vec<u32>,
+}
+
+impl Search {
+    fn new(scope: SearchScope, now: Instant) -> Search {
+        Search { scope, interval: Duration::ZERO, due: Some(now) }
+    }
+
+    fn is_due(&self, now: Instant) -> bool {
+        self.due.is_some_and(|due| due <= now)
+    }
+
+    fn set_scope(&mut self, scope: SearchScope, now: Instant) {
+        if scope != self.scope {
+            *self = Search::new(scope, now);
+        }
+    }
+
+    fn schedule(&mut self, outcome: SearchOutcome, now: Instant) {
+        if outcome == SearchOutcome::Truncated {
+            self.interval = Duration::ZERO;
+        }
+        self.due = (outcome != SearchOutcome::Complete).then_some(now + self.interval);
+        self.interval = (self.interval * 2).clamp(SEARCH_INTERVAL, SEARCH_INTERVAL_MAX);
+    }
+}
 
 pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     futures::future::join(watch_memory(&host, &*membership), watch_overflows(&host, &*membership)).await;
@@ -85,7 +128,8 @@ fn limit_command(host: &Host, incoming: usize) -> Option<Command> {
 
 async fn watch_overflows(host: &Host, membership: &dyn Membership) {
     let mut logged = BTreeSet::new();
-    let mut searched_since: BTreeMap<Account, Instant> = BTreeMap::new();
+    let mut capacity_since: BTreeMap<Account, Instant> = BTreeMap::new();
+    let mut searches: BTreeMap<Account, Search> = BTreeMap::new();
     loop {
         limits::pulse(SEARCH_INTERVAL).await;
         let revision = host.catalog().applied();
@@ -100,14 +144,25 @@ async fn watch_overflows(host: &Host, membership: &dyn Membership) {
         }
         logged = floods;
 
-        searched_since.retain(|account, _| with_capacity.contains(account));
+        capacity_since.retain(|account, _| with_capacity.contains(account));
+        searches.retain(|account, _| with_capacity.contains(account));
         for account in with_capacity {
-            if let Account::Task(task) = &account {
-                relist(host, membership, task.clone()).await;
+            let overflow = host.catalog().alerting().capacity.overflows.get(&account).copied();
+            if let (Account::Task(task), Some(overflow)) = (&account, overflow) {
+                let now = Instant::now();
+                let scope = SearchScope { revision: overflow.revision, shards: host.led() };
+                let search =
+                    searches.entry(account.clone()).or_insert_with(|| Search::new(scope.clone(), now));
+                search.set_scope(scope, now);
+
+                if search.is_due(now) {
+                    let outcome = relist(host, membership, task.clone(), &search.scope.shards).await;
+                    search.schedule(outcome, now);
+                }
             }
 
-            let since = *searched_since.entry(account.clone()).or_insert_with(Instant::now);
-            if since.elapsed() >= SEARCH_PERIOD {
+            let since = *capacity_since.entry(account.clone()).or_insert_with(Instant::now);
+            if since.elapsed() >= OVERFLOW_PERIOD {
                 let command = Command::EndOverflow { account, revision };
                 retry_until_applied(membership, command, "the end of a flood of alerts").await;
             }
@@ -116,7 +171,10 @@ async fn watch_overflows(host: &Host, membership: &dyn Membership) {
 }
 
 /// Lists the alerts of the local shards whose events `stateChangesOnly` suppresses. The next event lists any other alert.
-async fn relist(host: &Host, membership: &dyn Membership, task: Name) {
+async fn relist(host: &Host, membership: &dyn Membership, task: Name, led: &[u32]) -> SearchOutcome {
+    // After a takeover, a shard has all of its groups only once it has replayed its log.
+    host.published().await;
+
     let (revision, listed) = {
         let catalog = host.catalog();
         (catalog.applied(), listed_ids(catalog.alerting(), &task))
@@ -124,9 +182,16 @@ async fn relist(host: &Host, membership: &dyn Membership, task: Name) {
 
     let shards =
         host.read_shards(SEARCH_TIMEOUT, move |shard| shard.unlisted(&task, &listed, FOUND_MAX)).await;
-    let events: Vec<Event> = shards.into_iter().flat_map(|(_, events)| events).collect();
+
+    let has_read_all = led.iter().all(|shard| shards.iter().any(|(read, _)| read == shard));
+    let mut outcome = if has_read_all { SearchOutcome::Complete } else { SearchOutcome::Incomplete };
+    let mut events: Vec<Event> = Vec::new();
+    for (_, (found, of_shard)) in shards {
+        events.extend(found);
+        outcome = outcome.max(of_shard);
+    }
     if events.is_empty() {
-        return;
+        return outcome;
     }
 
     // The first event of an alert may still be queued. After the record, it would not count as a change.
@@ -135,6 +200,7 @@ async fn relist(host: &Host, membership: &dyn Membership, task: Name) {
         let command = Command::RelistAlerts { events, revision, now: host.recovery.clock.wall() };
         retry_until_applied(membership, command, "unlisted alerts").await;
     }
+    outcome
 }
 
 fn listed_ids(alerting: &Alerting, task: &str) -> ListedIds {
@@ -143,4 +209,33 @@ fn listed_ids(alerting: &Alerting, task: &str) -> ListedIds {
         (name.clone(), own.map(|(id, _)| id.clone()).collect())
     });
     of_topics.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_complete_search_repeats_only_after_a_change() {
+        let now = Instant::now();
+        let mut search = Search::new(SearchScope { revision: 1, shards: vec![0] }, now);
+        for (revision, shard, is_due) in [(1, 0, false), (2, 0, true), (2, 1, true), (2, 1, false)] {
+            search.schedule(SearchOutcome::Complete, now);
+            search.set_scope(SearchScope { revision, shards: vec![shard] }, now);
+            assert_eq!(search.is_due(now + OVERFLOW_PERIOD), is_due, "{revision} {shard}");
+        }
+    }
+
+    #[test]
+    fn a_search_slows_down_while_it_waits_for_points() {
+        let now = Instant::now();
+        let mut search = Search::new(SearchScope { revision: 1, shards: vec![0] }, now);
+        for seconds in [0, 5, 10, 20, 40, 80, 160, 300, 300] {
+            search.schedule(SearchOutcome::Incomplete, now);
+            assert_eq!(search.due, Some(now + Duration::from_secs(seconds)));
+        }
+
+        search.schedule(SearchOutcome::Truncated, now);
+        assert!(search.is_due(now));
+    }
 }

@@ -1,7 +1,9 @@
 //! Queries a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
 
 use super::{RunningTask, Shard};
-use crate::node::{ExpiringAlert, LatestRequest, ListedIds, LiveRequest, LiveSearch, WantedAlerts};
+use crate::node::{
+    ExpiringAlert, LatestRequest, ListedIds, LiveRequest, LiveSearch, SearchOutcome, WantedAlerts,
+};
 use model::{Event, Name};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,9 +57,20 @@ impl Shard {
     }
 
     /// Like [`Self::latest`], for at most `max` alerts of a task that have no record.
-    pub fn unlisted(&self, task: &Name, listed: &ListedIds, max: usize) -> Vec<Event> {
+    pub fn unlisted(&self, task: &Name, listed: &ListedIds, max: usize) -> (Vec<Event>, SearchOutcome) {
         let left = Cell::new(max);
-        self.latest_of(task, WantedAlerts::Unlisted { listed, left: &left })
+        let awaits_point = Cell::new(false);
+        let events =
+            self.latest_of(task, WantedAlerts::Unlisted { listed, left: &left, awaits_point: &awaits_point });
+
+        let outcome = if left.get() == 0 {
+            SearchOutcome::Truncated
+        } else if awaits_point.get() || !events.is_empty() {
+            SearchOutcome::Incomplete
+        } else {
+            SearchOutcome::Complete
+        };
+        (events, outcome)
     }
 
     fn latest_of(&self, id: &Name, wanted: WantedAlerts<'_>) -> Vec<Event> {

@@ -374,6 +374,8 @@ fn long_ids_get_a_hash() {
 
 #[test]
 fn unlisted_alerts_are_found_without_memory_for_traces() {
+    use crate::node::SearchOutcome::{Complete, Incomplete, Truncated};
+
     let script = "stream|from().groupBy('h')|alert().crit(lambda: \"v\" > 80).topic('t').stateChangesOnly()";
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task(script), Arc::from(&b""[..]), RestoredLevels::default());
@@ -382,11 +384,16 @@ fn unlisted_alerts_are_found_without_memory_for_traces() {
     let mut known = Vec::new();
     let mut effects = Effects::default();
     shard.apply(0, entry(&[(1, Some(99), 1), (2, Some(99), 1)], &mut known), &mut effects);
-    assert_eq!(shard.unlisted(&"T".into(), &listed, 10), []);
+    assert_eq!(shard.unlisted(&"T".into(), &listed, 1), (vec![], Truncated));
+    assert_eq!(shard.unlisted(&"T".into(), &listed, 10), (vec![], Incomplete));
 
     shard.apply(1, entry(&[(1, Some(99), 2), (2, Some(99), 2)], &mut known), &mut Effects::default());
-    let found = shard.unlisted(&"T".into(), &listed, 10);
+    let (found, outcome) = shard.unlisted(&"T".into(), &listed, 10);
     assert_eq!(Vec::from_iter(found.iter().map(|event| &event.state)), [&effects.events[1].state]);
+    assert_eq!(outcome, Incomplete);
+
+    let listed = crate::node::ListedIds::from([("t".into(), ["m:h=1".into(), "m:h=2".into()].into())]);
+    assert_eq!(shard.unlisted(&"T".into(), &listed, 10), (vec![], Complete));
 }
 
 #[test]

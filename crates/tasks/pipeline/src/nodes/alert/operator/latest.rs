@@ -41,7 +41,13 @@ impl Operator {
         memory: &Memory,
         request: &LatestRequest<'_>,
     ) -> Option<Event> {
-        if let WantedAlerts::Unlisted { left, .. } = request.wanted {
+        if let WantedAlerts::Unlisted { left, awaits_point, .. } = request.wanted {
+            // An ended group may return with its level, and without an event.
+            let has_departed = memory.departed.as_ref().is_some_and(|departed| !departed.is_empty());
+            if has_departed && self.state_changes_only.is_some() {
+                awaits_point.set(true);
+            }
+
             // An alert that flapping has kept from the topics would never report its recovery.
             let is_reported = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
             if !is_reported || self.state_changes_only.is_none() || left.get() == 0 {
@@ -51,6 +57,9 @@ impl Operator {
             if memory.suppressed.is_none() && memory.search.get() == Search::Unvisited {
                 memory.search.set(Search::NeedsPoint);
                 left.set(left.get() - 1);
+            }
+            if memory.suppressed.is_none() && memory.search.get() == Search::NeedsPoint {
+                awaits_point.set(true);
             }
         }
 
@@ -64,7 +73,7 @@ impl Operator {
         let id = id.as_deref()?;
         let time = match request.wanted {
             WantedAlerts::Reminded(ids) => ids.contains(id).then_some(point.time)?,
-            WantedAlerts::Unlisted { listed, left } => {
+            WantedAlerts::Unlisted { listed, left, .. } => {
                 if self.topics.iter().filter_map(|topic| listed.get(topic)).any(|ids| ids.contains(id)) {
                     memory.search.set(Search::Listed);
                     return None;
