@@ -98,6 +98,7 @@ pub struct Member {
     carrier: Arc<Relay>,
     observations: Mutex<health::Observations>,
     duty_leases: Mutex<leases::DutyLeases>,
+    late_deliveries: Mutex<late::Watched>,
     /// The result of the comparison of clocks that startup waits for.
     first_comparison: OnceCell<usize>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
@@ -212,6 +213,7 @@ impl Member {
             network,
             carrier,
             observations: Mutex::default(),
+            late_deliveries: Mutex::default(),
             duty_leases: Mutex::default(),
             first_comparison: OnceCell::new(),
             replicas: RwLock::default(),

@@ -196,6 +196,37 @@ fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
 }
 
 #[test]
+fn a_takeover_that_is_proposed_repeatedly_causes_one_correction() {
+    super::scene(async || {
+        let Cast { mut scene, sick, healthy } = Cast::open(Sync::Always, None, ControlRole::Follower).await;
+        let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "1h"});
+        scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
+        scene.story.prepare().await.unwrap();
+
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(healthy, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+
+        // Without the third member, the leader cannot mark the owner as down.
+        let third = healthy % 3 + 1;
+        scene.story.cut_off(third);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        scene.kill(sick).await;
+        drop(held);
+        tokio::time::sleep(Duration::from_secs(8)).await;
+
+        scene.story.renew_hardware();
+        scene.write(healthy, &["h0"], OK).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+
+        let mut recoveries = scene.story.receivers.accepted("slow");
+        recoveries.retain(|notification| notification.level == OK);
+        assert_eq!(recoveries.len(), 2, "{recoveries:#?}");
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn the_status_names_receivers_that_keep_failing() {
     super::scene(async || {
         let scene = Scene::open_with(1, None).await;

@@ -10,15 +10,19 @@ use alerting::results::{Content, Outcome, PlanResult};
 use catalog::{Command, Duty};
 use cluster::MemberId;
 use model::Time;
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// By then, an attempt with the default timeout has ended.
 const CORRECTION_DELAY: Duration = Duration::from_secs(35);
 
+/// What each watched process may have in flight, by its member and the time of its start.
+pub(super) type Watched = BTreeMap<(MemberId, i64), BTreeMap<GroupKey, Content>>;
+
 impl Member {
-    /// Call this before a member is marked as down or stalled, while it still owns its receivers.
+    /// Call this before a member is marked as down or stalled, while it still owns its receivers. Retries of that
+    /// proposal share one watch, so that receivers get one correction.
     pub(super) fn watch_late_deliveries(self: &Arc<Self>, id: MemberId) {
         let gossiped =
             move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
@@ -30,7 +34,13 @@ impl Member {
         };
 
         let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));
-        let mut in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
+        let in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
+        let process = (id, before.about.started);
+        match self.late_deliveries.lock().entry(process) {
+            Entry::Occupied(mut watched) => return watched.get_mut().extend(in_flight),
+            Entry::Vacant(unwatched) => unwatched.insert(in_flight),
+        };
+
         let member = self.clone();
         self.host.spawn(async move {
             // A stalled member may respond, and still die before it has reported its deliveries.
@@ -44,9 +54,11 @@ impl Member {
                 }
             };
 
+            let is_gone = tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err();
+            let mut in_flight = member.late_deliveries.lock().remove(&process).unwrap_or_default();
+
             // Without quorum, this member knows neither which members are down nor what receivers have.
-            if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
-            {
+            if is_gone && member.no_quorum().is_none() {
                 in_flight.retain(|key, content| {
                     member.catalog().alerting().is_superseded(key, content, Time::MAX)
                 });
