@@ -1,6 +1,6 @@
 //! The end of a story: ends all faults, and checks the results.
 
-use super::coverage::Excuse;
+use super::coverage::{Excuse, Path};
 use super::member::{Client, name};
 use super::oracle::{Evidence, Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
@@ -21,12 +21,16 @@ const RECOVERY_MAX: Duration = Duration::from_secs(30);
 /// By then the cluster has corrected the late deliveries of members that crashed.
 const CORRECTION_TIMEOUT: Duration = Duration::from_secs(40);
 
+/// A run that has recovered by this time, in milliseconds, ends before any of those corrections is due.
+const SHORT_RUN_MAX: u128 = 25_000;
+
 /// Wait before the members are asked again.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Story {
     /// Ends all faults, and returns what is wrong.
     pub async fn end(&mut self, reference: &Reference) -> Vec<String> {
+        let faults_ended = Instant::now();
         if let Err(why) = self.repair().await {
             return vec![why];
         }
@@ -50,6 +54,7 @@ impl Story {
                 if !wrong.is_empty() {
                     wrong.push(format!("the members have come to no other end for {LIMIT:?}"));
                 } else if let Some(pager) = &self.pager {
+                    self.outlast_corrections(faults_ended).await;
                     wrong = pager.finish().await;
                 }
                 wrong.extend(super::excuses::unfounded());
@@ -61,6 +66,14 @@ impl Story {
             }
 
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
+        }
+    }
+
+    /// Keeps the corrections that follow a crash out of the calm steps, which allow no duplicate.
+    async fn outlast_corrections(&self, faults_ended: Instant) {
+        let has_lost_member = !self.cluster.is_standalone() && Path::ProcessEnded.times() > 0;
+        if has_lost_member && self.log.millis(Instant::now()) > SHORT_RUN_MAX {
+            tokio::time::sleep_until((faults_ended + CORRECTION_TIMEOUT).into()).await;
         }
     }
 
