@@ -49,16 +49,29 @@ pub struct Faults {
     pub unflushed: Vec<Range<Instant>>,
 }
 
+/// A moment at which a sender is observed.
+#[derive(Clone, Copy)]
+pub struct Observation {
+    pub at: Instant,
+    /// The last entry of the control log that its process has applied.
+    pub applied: u64,
+}
+
+/// The processes that were delivering when another one crashed, each with the last entry that it had applied.
+pub type Survivors = BTreeMap<usize, u64>;
+
 #[derive(Default)]
 pub struct InFlight {
     /// When each sender with quorum last had an event in flight.
-    last_held: BTreeMap<EventKey, BTreeMap<Sender, Instant>>,
+    last_held: BTreeMap<EventKey, BTreeMap<Sender, Observation>>,
+    /// By the process that crashed.
+    survivors: BTreeMap<usize, Survivors>,
     faults: Faults,
 }
 
 impl InFlight {
-    pub fn observe(&mut self, sender: Sender, events: Vec<EventKey>, now: Instant) {
-        let is_recent = |at: &Instant| now - *at <= OVERLAP_MAX;
+    pub fn observe(&mut self, sender: Sender, events: Vec<EventKey>, now: Observation) {
+        let is_recent = |held: &Observation| now.at - held.at <= OVERLAP_MAX;
         if sender.is_isolated {
             let former = Sender { is_isolated: false, ..sender };
             let held =
@@ -67,11 +80,17 @@ impl InFlight {
             return self.interrupt(former, held);
         }
 
+        // What a process had recorded before its crash may be repeated only by a former owner that had yet to learn of it.
+        let overlaps = |other: &Sender, held: &Observation| match self.survivors.get(&other.process) {
+            Some(survivors) => survivors.get(&sender.process).is_some_and(|applied| *applied <= held.applied),
+            None => *other != sender,
+        };
+
         for event in events {
             let senders = self.last_held.entry(event.clone()).or_default();
             let has_taken_over = senders.insert(sender, now).is_none();
             if has_taken_over {
-                let former = senders.iter().filter(|(other, at)| **other != sender && is_recent(at));
+                let former = senders.iter().filter(|(other, held)| is_recent(held) && overlaps(other, held));
                 self.faults.interrupted.entry(event).or_default().extend(former.map(|(other, _)| *other));
             }
         }
@@ -83,11 +102,8 @@ impl InFlight {
         }
     }
 
-    /// What a process had recorded before its crash may not be repeated, however recent it is.
-    pub fn note_crash(&mut self, process: usize, pending: Vec<EventKey>) {
-        for senders in self.last_held.values_mut() {
-            senders.retain(|sender, _| sender.process != process);
-        }
+    pub fn note_crash(&mut self, process: usize, pending: Vec<EventKey>, survivors: Survivors) {
+        self.survivors.insert(process, survivors);
         for id in BTreeSet::from_iter(pending.into_iter().map(|(id, ..)| id)) {
             *self.faults.crashes_while_pending.entry(id).or_default() += 1;
         }
@@ -185,10 +201,10 @@ mod tests {
         let interrupted = arrival("a-OK-2", "2", false);
         let mut in_flight = InFlight::default();
         let both = vec![recorded.key.clone(), interrupted.key.clone()];
-        in_flight.observe(FIRST, both.clone(), recorded.at);
+        in_flight.observe(FIRST, both.clone(), Observation { at: recorded.at, applied: 1 });
         in_flight.interrupt(FIRST, vec![interrupted.key.clone()]);
-        in_flight.note_crash(FIRST.process, Vec::new());
-        in_flight.observe(SECOND, both, recorded.at);
+        in_flight.note_crash(FIRST.process, Vec::new(), [(SECOND.process, 2)].into());
+        in_flight.observe(SECOND, both, Observation { at: recorded.at, applied: 3 });
 
         assert_eq!(accepted(&in_flight.faults, &[&interrupted; 3]), 2);
         assert_eq!(accepted(&in_flight.faults, &[&recorded; 3]), 1);
@@ -199,13 +215,39 @@ mod tests {
         let event = arrival("a-OK-1", "1", false);
         let copies = |sender, after| {
             let mut in_flight = InFlight::default();
-            in_flight.observe(FIRST, vec![event.key.clone()], event.at);
-            in_flight.observe(sender, vec![event.key.clone()], event.at + after);
+            in_flight.observe(FIRST, vec![event.key.clone()], Observation { at: event.at, applied: 1 });
+            in_flight.observe(
+                sender,
+                vec![event.key.clone()],
+                Observation { at: event.at + after, applied: 1 },
+            );
             accepted(&in_flight.faults, &[&event; 3])
         };
         assert_eq!(copies(SECOND, OVERLAP_MAX), 2);
         assert_eq!(copies(SECOND, OVERLAP_MAX + Duration::from_millis(1)), 1);
         assert_eq!(copies(FIRST, Duration::ZERO), 1);
+    }
+
+    #[test]
+    fn a_former_owner_that_is_behind_may_repeat_an_event_although_its_successor_has_crashed() {
+        let event = arrival("a-OK-1", "1", false);
+        let copies = |survivors: Survivors, after: Duration| {
+            let mut in_flight = InFlight::default();
+            in_flight.observe(SECOND, vec![event.key.clone()], Observation { at: event.at, applied: 5 });
+            in_flight.note_crash(SECOND.process, Vec::new(), survivors);
+            in_flight.observe(
+                FIRST,
+                vec![event.key.clone()],
+                Observation { at: event.at + after, applied: 4 },
+            );
+            accepted(&in_flight.faults, &[&event; 3])
+        };
+
+        let behind = Survivors::from([(FIRST.process, 3)]);
+        assert_eq!(copies(behind.clone(), OVERLAP_MAX), 2);
+        assert_eq!(copies(behind, OVERLAP_MAX + Duration::from_millis(1)), 1);
+        // A process that starts or resumes after the crash must catch up first.
+        assert_eq!(copies(Survivors::new(), Duration::ZERO), 1);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Receives the events that the oracle compares, and shows [`InFlight`] what the members hold at each request and fault.
 
-use super::duplicates::{Faults, Held, InFlight, Sender};
+use super::duplicates::{Faults, Held, InFlight, Observation, Sender, Survivors};
 use super::oracle::EventKey;
 use super::points::SINK_HANDLER;
 use super::rejoins::event_key;
@@ -124,7 +124,17 @@ impl Senders {
         self.interrupt_process(process, engine);
 
         let pending = of_sink(engine.catalog().deliveries());
-        self.in_flight.lock().note_crash(process, pending);
+        let survivors = self.survivors();
+        self.in_flight.lock().note_crash(process, pending, survivors);
+    }
+
+    fn survivors(&self) -> Survivors {
+        let processes = self.processes.lock().clone();
+        let delivering = processes.iter().enumerate().filter_map(|(process, engine)| {
+            let engine = engine.upgrade()?;
+            engine.host.replicated.is_delivering().then_some((process, applied(&engine)))
+        });
+        delivering.collect()
     }
 
     pub fn faults(&self) -> Faults {
@@ -138,7 +148,8 @@ impl Senders {
         for (process, engine) in processes.iter().enumerate() {
             let Some(engine) = engine.upgrade() else { continue };
             for (sender, held) in held_by_process(process, &engine) {
-                self.in_flight.lock().observe(sender, held.all(), Instant::now());
+                let now = Observation { at: Instant::now(), applied: applied(&engine) };
+                self.in_flight.lock().observe(sender, held.all(), now);
                 attempts.push((sender, held.attempted));
             }
         }
@@ -159,6 +170,10 @@ impl Senders {
             self.interrupt_attempts();
         }
     }
+}
+
+fn applied(engine: &Engine) -> u64 {
+    *engine.host.replicated.applied.borrow()
 }
 
 fn held_by_process(process: usize, engine: &Engine) -> Vec<(Sender, Held)> {
