@@ -248,8 +248,17 @@ impl Alerting {
         (!is_earlier).then_some(ours)
     }
 
-    fn merged(&self, theirs: LastDelivery, concurrent: Option<LastDelivery>) -> LastDelivery {
-        let ours = concurrent.unwrap_or(theirs);
+    /// The result of an earlier merge of this isolation. Its time and history include the cluster's deliveries, whose keys a
+    /// correction must not use again.
+    fn merged_before(&self, key: &GroupKey, fork: u64, comparison: Comparison) -> Option<LastDelivery> {
+        match comparison {
+            Comparison::LastState => self.log.get(key).sent.filter(|sent| sent.isolated && sent.index > fork),
+            Comparison::History => None,
+        }
+    }
+
+    fn merged(&self, theirs: LastDelivery, ours: Option<LastDelivery>) -> LastDelivery {
+        let ours = ours.unwrap_or(theirs);
         let history =
             if ours.history == theirs.history { ours.history } else { digest(ours.history, theirs.history) };
         LastDelivery { time: theirs.time.max(ours.time), history, index: self.revision, ..theirs }
@@ -298,7 +307,7 @@ impl Alerting {
             self.note_missed(key, &delivery.event, has);
         }
 
-        let sent = self.merged(theirs, concurrent);
+        let sent = self.merged(theirs, concurrent.or(self.merged_before(key, fork, comparison)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.has = has;
@@ -342,7 +351,7 @@ impl Alerting {
             listing.include(ours);
         }
 
-        let sent = self.merged(theirs, concurrent);
+        let sent = self.merged(theirs, concurrent.or(self.merged_before(key, fork, comparison)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.listing = Some(listing);

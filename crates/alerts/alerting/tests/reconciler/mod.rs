@@ -403,6 +403,23 @@ fn a_correction_keeps_the_time_of_its_event_and_gets_another_key() {
 }
 
 #[test]
+fn a_correction_gets_another_key_after_a_repeated_merge() {
+    let mut world = World::new(OutboxLimits::default());
+    let on_cluster = Step::Point { host: "a", level: Critical, isolated: false };
+    for step in [Step::Isolate { outage: false, skew: 0 }, point(Warning), on_cluster, Step::Deliver] {
+        world.step(&step);
+    }
+
+    world.merge();
+    world.settle();
+
+    let got = &world.got[&("script".to_owned(), "a".to_owned())];
+    let [_, _, correction] = &got[..] else { panic!("{got:?}") };
+    assert_eq!(correction.level, Critical);
+    assert_ne!(correction.variant, 0);
+}
+
+#[test]
 fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     let mut world = World::new(OutboxLimits::default());
     for host in ["a", "b"].iter() {

@@ -334,6 +334,18 @@ impl World {
         self.was_split |= !outage;
     }
 
+    /// Begins a rejoin that is interrupted before its backfill.
+    pub fn merge(&mut self) {
+        let side = self.isolated.as_ref().unwrap();
+        let state = side.member.catalog.alerting();
+        let fork = state.rejoins.fork.unwrap();
+        self.cluster.apply(Command::MergeIsolation {
+            member: side.owner.id,
+            fork,
+            reports: state.reports_after(0),
+        });
+    }
+
     fn rejoin(&mut self) {
         let Some(Side { member, owner: Owner { id, submitted, .. }, .. }) = self.isolated.take() else {
             return;
