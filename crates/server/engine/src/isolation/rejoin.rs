@@ -229,7 +229,7 @@ impl Engine {
         }
     }
 
-    /// Waits until all members have processed the points and their events are in the topics. Returns false on timeout.
+    /// Waits until all members have processed the points and their events are in this member's topics. Returns false on timeout.
     async fn wait_until_published(&self) -> bool {
         let started = Instant::now();
         let applied = *self.host.replicated.applied.borrow();
@@ -239,7 +239,9 @@ impl Engine {
             }
             tokio::time::sleep(SETTLE_RETRY_DELAY).await;
         }
-        true
+
+        // A shard's leader confirms its events as soon as it has applied them itself.
+        self.membership.linearizable().await.is_ok()
     }
 
     /// Has the cluster send corrections for alerts that differ from what receivers were notified of. Returns their number.

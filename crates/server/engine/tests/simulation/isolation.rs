@@ -92,6 +92,33 @@ fn the_backfill_sends_what_an_isolated_member_could_not_unless_the_cluster_has_a
 }
 
 #[test]
+fn a_restarted_member_that_lags_does_not_doubt_the_events_of_its_backfill() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let member = scene.owner(1, "main:t:alert2").await % 3 + 1;
+        scene.story.isolate(member).await;
+        simulator::set_offline(member, true);
+        scene.write(member, &HOSTS, CRITICAL).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        scene.kill(member).await;
+
+        // The slow receiver keeps the deliveries unrecorded until after the rejoin.
+        scene.story.receivers.set_delay(Duration::from_secs(2));
+        scene.story.renew_hardware();
+        scene.start(member).await;
+        scene.client(member).with_disk(|log, _| log.slow_down(Duration::from_millis(100)));
+        until("the rejoin", || !scene.story.members[member as usize - 1].has_isolation_data()).await;
+
+        scene.story.receivers.set_delay(Duration::ZERO);
+        scene.settle().await;
+        for host in HOSTS {
+            assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL], "{host}");
+        }
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn a_member_without_a_replica_of_a_shard_raises_its_first_alerts_in_isolation() {
     super::scene(async || {
         let mut scene = Scene::open(4).await;
