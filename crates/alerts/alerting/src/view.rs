@@ -49,6 +49,8 @@ pub(crate) struct Observation {
     at: Time,
     /// What held the alert then. An observation from within a hold does not show that the alert has outlasted it.
     hold: Option<Hold>,
+    /// Since then, the source has had to report to other members.
+    is_interrupted: bool,
 }
 
 pub(crate) type Observations = BTreeMap<EventKey, Observation>;
@@ -97,10 +99,18 @@ impl Alerting {
             let firing = self.topics.with_id(&topic, &event.state.id).iter().rfind(|alert| alert.is_firing());
             if let Some(alert) = firing {
                 let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-                self.observations.insert(key, Observation { at, hold });
+                self.observations.insert(key, Observation { at, hold, is_interrupted: false });
             } else {
                 self.observations.remove(&key);
             }
+        }
+    }
+
+    /// Notes that points have bypassed this state, so each alert needs another report before it pages. Call this while
+    /// deliveries are paused.
+    pub fn interrupt_observations(&mut self) {
+        for observation in self.observations.values_mut() {
+            observation.is_interrupted = true;
         }
     }
 
@@ -148,6 +158,10 @@ impl Alerting {
 
         let key = (topic.clone(), Name::from(alert.state.id.as_str()));
         let Some(observation) = self.observations.get(&key) else { return false };
+        if observation.is_interrupted {
+            return false;
+        }
+
         let was_held = match observation.hold {
             None => false,
             Some(Hold::InhibitedByRule { .. }) => scope == HoldScope::GroupPlan,

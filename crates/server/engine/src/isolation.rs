@@ -243,7 +243,8 @@ impl Engine {
         let lost = self.membership.lost().unwrap_or_default();
 
         let opening = tokio::task::spawn_blocking(move || {
-            if !fork::exists(&dir) {
+            let is_resumed = fork::exists(&dir);
+            if !is_resumed {
                 fork::make(&host, &dir, lost)?;
             }
 
@@ -263,6 +264,11 @@ impl Engine {
             options.past_log_bytes_max = 0;
             options.provisional = Some(ProvisionalOptions { log_bytes_max, quiet });
             let isolated = Engine::open(options, data_dir).map_err(Failure::transient)?;
+
+            if is_resumed {
+                // Loading the catalog has replayed the observations from before the restart.
+                isolated.host.replicated.catalog.write().alerting_mut().interrupt_observations();
+            }
 
             view::start(&isolated, cluster)?;
             isolated.host.replicated.set_delivering(!quiet);

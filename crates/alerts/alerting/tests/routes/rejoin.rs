@@ -1,6 +1,8 @@
-//! Merges in which the log's order differs from what the isolated member knew, or from the order of arrival.
+//! Merges in which the log's order differs from what the isolated member knew, or from the order of arrival, and the
+//! evidence on which a partial view pages.
 
 use super::Story;
+use alerting::view::PartialView;
 use catalog::Command;
 use model::Level::{Critical, Ok, Warning};
 use serde_json::json;
@@ -9,6 +11,25 @@ impl Story {
     pub(super) fn merge(&mut self, isolated: &Story, fork: u64) -> &mut Story {
         let reports = isolated.member.catalog.alerting().reports_after(fork);
         self.apply(Command::MergeIsolation { member: 2, fork, reports })
+    }
+
+    fn with_partial_view() -> Story {
+        let mut story = Story::routed(json!({}));
+        story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
+        story.member.catalog.alerting_mut().partial_view = Some(PartialView::default());
+        story
+    }
+
+    /// Reports the alert `a` without reloading the catalog, which would lose the view and its observations.
+    fn observe(&mut self, task: &str) -> &mut Story {
+        let command = self.publication("a", Critical, |event| {
+            event.task = task.into();
+            event.previous_level = Ok;
+        });
+        self.member.apply(&command).unwrap();
+        self.member.catalog.alerting_mut().age_observations(self.now, true);
+        self.member.inputs.append(self.member.catalog.take_plan_inputs());
+        self
     }
 }
 
@@ -43,4 +64,13 @@ fn an_event_that_is_recorded_after_a_merge_is_repeated_if_it_was_delivered_befor
         let repeated = cluster.end_rejoin().until(100).got.len() - 1;
         assert_eq!(repeated, usize::from(is_delivered_before));
     }
+}
+
+#[test]
+fn a_partial_view_needs_another_report_after_an_interruption() {
+    let mut story = Story::with_partial_view();
+    story.observe("first").until(20).observe("first");
+    story.member.catalog.alerting_mut().interrupt_observations();
+    assert_eq!(story.until(80).got, [""; 0]);
+    assert_eq!(story.observe("first").until(90).got, ["90 webhook0 +a"]);
 }

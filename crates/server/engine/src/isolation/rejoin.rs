@@ -85,7 +85,11 @@ impl Engine {
             points = self.backfill_all(isolated, fork) => points?,
             never = announcing => never,
         };
+
+        // If the rejoin fails from here on, the isolated engine resumes without the points in between.
+        isolated.host.replicated.catalog.write().alerting_mut().interrupt_observations();
         self.membership.set_write_target(WriteTarget::Cluster);
+
         tokio::join!(announce(), self.wait_for_events());
         if self.catalog().has_version_5() {
             self.adopt_alerts(isolated, fork).await?;

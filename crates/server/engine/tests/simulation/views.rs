@@ -220,6 +220,26 @@ fn an_interrupted_rejoin_does_not_hold_an_alert_whose_silence_ends() {
 }
 
 #[test]
+fn a_restarted_member_does_not_page_for_an_alert_that_has_recovered_meanwhile() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        simulator::set_offline(3, true);
+        fleet.set("h0", CRITICAL).run(1, TO_THIRD).await;
+        fleet.scene.kill(3).await;
+        fleet.set("h0", OK).run(1, TO_MAJORITY).await;
+
+        simulator::set_offline(3, false);
+        fleet.scene.start(3).await;
+        fleet.scene.client(3).until_isolated().await;
+        fleet.run(5, TO_MAJORITY).await;
+        assert!(fleet.has_partial_view().await);
+        fleet.assert_quiet(&["routed"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
 fn the_end_of_a_silence_pages_only_after_a_later_point() {
     super::scene(async || {
         let mut fleet = Fleet::open().await;
