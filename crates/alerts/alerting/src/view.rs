@@ -4,8 +4,8 @@
 //! Nothing here is stored, and `apply` never depends on it.
 
 use crate::log::GroupKey;
-use crate::{Alert, Alerting, Hold, HoldScope};
-use alert_types::{Delivery, DeliveryId, EventKey};
+use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
+use alert_types::{Delivery, DeliveryId};
 use model::{Event, Level, Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +53,7 @@ pub(crate) struct Observation {
     is_interrupted: bool,
 }
 
-pub(crate) type Observations = BTreeMap<EventKey, Observation>;
+pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
 
 /// What becomes of the queued events with a partial view. All others wait.
 #[derive(Debug, Default)]
@@ -95,9 +95,14 @@ impl Alerting {
         let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
         let topics: Vec<Name> = event.topics.iter().cloned().chain(downstream).collect();
         for topic in topics {
-            let key = (topic.clone(), self.topics.shared_id(&topic, &event.state.id));
-            let firing = self.topics.with_id(&topic, &event.state.id).iter().rfind(|alert| alert.is_firing());
-            if let Some(alert) = firing {
+            // A converted or imported record may lack its task.
+            let id = self.topics.shared_id(&topic, &event.state.id);
+            let alert =
+                self.topics.alert(&topic, &id, &event.task).or_else(|| self.topics.alert(&topic, &id, ""));
+            let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
+            let key = AlertKey { topic: topic.clone(), id, task };
+
+            if let Some(alert) = alert.filter(|alert| alert.is_firing()) {
                 let hold = self.hold(HoldScope::Tree, &topic, alert, at);
                 self.observations.insert(key, Observation { at, hold, is_interrupted: false });
             } else {
@@ -130,8 +135,12 @@ impl Alerting {
     }
 
     /// Whether a firing alert may have ended long ago, because this member's writers have left since its last report.
-    pub fn has_lost_track_of(&self, topic: &Name, id: &str) -> bool {
-        self.partial_view.is_some() && !self.observations.contains_key(&(topic.clone(), id.into()))
+    pub fn has_lost_track_of(&self, topic: &Name, alert: &Alert) -> bool {
+        self.partial_view.is_some() && self.observation(topic, alert).is_none()
+    }
+
+    fn observation(&self, topic: &Name, alert: &Alert) -> Option<&Observation> {
+        self.observations.get(&AlertKey::new(topic, &Name::from(alert.state.id.as_str()), alert))
     }
 
     /// The hold of a partial view on an alert, for a receiver that has the level `has` of it.
@@ -156,8 +165,7 @@ impl Alerting {
             return Some(alert.revision) > self.rejoins.fork;
         }
 
-        let key = (topic.clone(), Name::from(alert.state.id.as_str()));
-        let Some(observation) = self.observations.get(&key) else { return false };
+        let Some(observation) = self.observation(topic, alert) else { return false };
         if observation.is_interrupted {
             return false;
         }

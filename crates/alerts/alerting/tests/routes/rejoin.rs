@@ -74,3 +74,10 @@ fn a_partial_view_needs_another_report_after_an_interruption() {
     assert_eq!(story.until(80).got, [""; 0]);
     assert_eq!(story.observe("first").until(90).got, ["90 webhook0 +a"]);
 }
+
+#[test]
+fn a_report_does_not_confirm_the_alert_of_another_task_with_the_same_id() {
+    let mut story = Story::with_partial_view();
+    story.observe("first").observe("second").until(20).observe("second");
+    assert_eq!(story.until(30).got, ["30 webhook0 +a"]);
+}

@@ -32,8 +32,7 @@ impl Engine {
                 Some(Evidence::Query) => alert.level() != level,
                 // The cluster's own period may end a moment later. A lower level may only reflect this member's share.
                 Some(Evidence::Period) => {
-                    alert.level() > level
-                        && !isolated.catalog().alerting().has_lost_track_of(&topic, &alert.state.id)
+                    alert.level() > level && !isolated.catalog().alerting().has_lost_track_of(&topic, &alert)
                 }
                 Some(Evidence::Point | Evidence::Count) | None => false,
             };
