@@ -272,10 +272,14 @@ impl Task {
         std::time::Duration::from_nanos(window as u64 + pending as u64)
     }
 
-    /// Whether it needs ticks, in a shard with these default lifetimes of groups.
+    /// Whether it must learn of gaps in observed time, in a shard with these default lifetimes of groups. That includes a
+    /// pending period, although it needs no ticks.
     pub fn has_timers(&self, lifetimes: crate::Lifetimes) -> bool {
         let is_timed = |operator: &Operator| AnyNode::states(&*operator.node).due() < Time::MAX;
-        lifetimes.ttl_of(self.group_ttl) > 0 || self.operators.iter().flatten().any(is_timed)
+        let mut alerts = self.graph.nodes.iter().filter_map(|node| node.downcast::<Alert>());
+        lifetimes.ttl_of(self.group_ttl) > 0
+            || self.operators.iter().flatten().any(is_timed)
+            || alerts.any(|alert| alert.pending_period() > 0)
     }
 
     /// Whether one of its timers concludes something from the absence of points.

@@ -1,11 +1,13 @@
-//! A deadman judges only the time and the hosts that it has observed.
+//! Deadmen and other timers judge only the time and the hosts that they have observed.
 
 use super::stage::{HOSTS, Scene};
+use super::writers::write_lines;
 use catalog::Status;
 use engine::TaskChange;
 use engine::clock::wall;
 use std::time::Duration;
-use test_engine::receivers::{CRITICAL, OK};
+use test_engine::receivers::{CRITICAL, OK, alert_script, point};
+use test_support::until_async;
 use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(4);
@@ -204,6 +206,37 @@ fn downtime_and_a_boot_with_a_wrong_clock_count_toward_no_timer() {
             beat(&scene, &["dies"], &[]).await;
         }
         assert_timers_work(&scene).await;
+        scene.story.close().await;
+    });
+}
+
+/// Writes a critical point with the current time, and returns its timestamp.
+async fn write_overload(scene: &Scene) -> i64 {
+    let client = scene.client(1);
+    let seconds = wall() / 1_000_000_000;
+    let line = point("load", "new", CRITICAL, seconds as u64);
+    until_async("a write", async || write_lines(&client, seconds.to_string(), line.clone()).await).await;
+    seconds * 1_000_000_000
+}
+
+#[test]
+fn downtime_completes_no_pending_period_on_a_server_without_ticks() {
+    super::scene(async || {
+        let mut scene = Scene::open(1).await;
+        let url = scene.story.receivers.url("pending");
+        let script = format!("{}.for(10s).post('{url}')", alert_script("load", ""));
+        scene.story.define_task("pending", &script).await.unwrap();
+        write_overload(&scene).await;
+
+        scene.kill(1).await;
+        sleep(Duration::from_secs(400)).await;
+        scene.start(1).await;
+        write_overload(&scene).await;
+
+        sleep(Duration::from_secs(11)).await;
+        let completed_at = write_overload(&scene).await;
+        scene.story.receivers.wait_for("pending", "new", CRITICAL).await;
+        assert_eq!(scene.story.receivers.accepted("pending")[0].time, completed_at);
         scene.story.close().await;
     });
 }
