@@ -4,6 +4,7 @@ use super::observed::typed;
 use super::{RunningTask, Shard};
 use crate::graph::Graph;
 use crate::group::{GroupBy, GroupTable};
+use crate::nodes::alert::Alert;
 use crate::nodes::barrier::Barrier;
 use crate::nodes::derivative::PreviousPoint;
 use crate::nodes::query::runs::Runs;
@@ -30,10 +31,18 @@ impl Shard {
 
         let gap = |unobserved| Gap { now, step: 0, unobserved };
         for (node, operator) in task.operators.iter().enumerate() {
-            if let (Some(operator), Some(states)) = (operator, &mut running.states[node])
-                && task.graph.nodes[node].downcast::<Barrier>().is_some()
-            {
-                operator.node.skip_gap(&mut **states, gap(lost[node]));
+            let Some(operator) = operator else { continue };
+            let unobserved = if task.graph.nodes[node].downcast::<Barrier>().is_some() {
+                lost[node]
+            } else if task.graph.nodes[node].downcast::<Alert>().is_some() {
+                // A pending period has no deadline to move. It depends on the length of the whole outage.
+                running.total_lost_time(node)
+            } else {
+                continue;
+            };
+
+            if let Some(states) = &mut running.states[node] {
+                operator.node.skip_gap(&mut **states, gap(unobserved));
             }
         }
 
@@ -109,6 +118,13 @@ impl RunningTask {
             lost.push(longest);
         }
         lost
+    }
+
+    /// The most nanoseconds that a query above a node has lost since its last success.
+    fn total_lost_time(&mut self, node: usize) -> i64 {
+        let above = self.task.graph.above(node).into_iter();
+        let lost = above.filter_map(|at| Some(self.query_runs(at)?.progress.total_lost_time()));
+        lost.max().unwrap_or_default()
     }
 
     fn reason_to_withhold(

@@ -146,7 +146,7 @@ impl Timeline {
         None
     }
 
-    /// After downtime of the server, the next interval does not show how often a new series reports.
+    /// After downtime of the server or of a query, the next interval does not show how often a new series reports.
     pub(super) fn note_downtime(&mut self) {
         if self.newest.is_some() {
             self.interval = self.interval.max(1);

@@ -54,6 +54,11 @@ impl Progress {
         lost
     }
 
+    /// The nanoseconds that [`Self::take_lost_time`] has returned since the last success.
+    pub fn total_lost_time(&self) -> i64 {
+        self.wait.map_or(0, |wait| wait.taken)
+    }
+
     /// Whether no run has succeeded since `time`, although a second one has had half an interval to respond.
     pub fn keeps_failing_since(&self, time: Time, now: Time) -> bool {
         self.wait

@@ -135,6 +135,26 @@ fn a_group_expires_only_while_queries_succeed_without_it() {
 }
 
 #[test]
+fn only_a_long_outage_of_queries_restarts_the_pending_period_of_a_new_series() {
+    let pending = || {
+        let mut fixture = Fixture::new("alert().crit(lambda: TRUE).for(1m)", 0);
+        fixture.run(3, Database::Has(&[]));
+        assert_eq!(fixture.run(1, Database::Has(&["a"])), NOTHING);
+        fixture
+    };
+
+    let mut interrupted = pending();
+    interrupted.run(400, Database::Fails);
+    assert_eq!(interrupted.run(50, Database::Has(&["a"])), NOTHING);
+    assert_eq!(interrupted.run(20, Database::Has(&["a"])), ["[a] Critical"]);
+
+    let mut slow = pending();
+    slow.run(10, Database::Fails);
+    slow.run(390, Database::Has(&[]));
+    assert_eq!(slow.run(1, Database::Has(&["a"])), ["[a] Critical"]);
+}
+
+#[test]
 fn an_idle_barrier_waits_while_queries_fail() {
     let mut fixture = Fixture::new("barrier().idle(5s).delete(TRUE)|deadman(0.0, 1h)", 0);
     fixture.run(3, Database::Has(&["a"]));
