@@ -4,7 +4,7 @@
 use super::takeover::groups_of;
 use crate::Alerting;
 use crate::downtime::Downtime;
-use crate::log::GroupKey;
+use crate::log::{GroupKey, KnownLevel, LogEntry};
 use crate::plan::{Context, LatestValues, Reason, plan, underlying_alerts};
 use model::Time;
 
@@ -22,15 +22,15 @@ impl Alerting {
 }
 
 fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
-    // A failing receiver, a rejoin or a silence explains a delay too.
-    let entry = state.log.get(key);
-    if entry.failure.is_some() || entry.sent.is_some_and(|sent| sent.isolated) {
-        return false;
-    }
-
     let long_ago = 0..context.now - OVERDUE_AFTER;
     let plan = plan(state, key, context);
     if !plan.page_due_since().is_some_and(|due| long_ago.contains(&due)) {
+        return false;
+    }
+
+    // A failing receiver, a rejoin or a silence explains a delay too.
+    let entry = state.log.get(key);
+    if entry.failure.is_some() || is_timed_by_isolated_member(entry, plan.reason) {
         return false;
     }
 
@@ -43,4 +43,11 @@ fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
         let labels = state.labels(&alert.source.topic, alert);
         state.holds.silences.last_covered(&labels, context.now).is_none_or(|end| long_ago.contains(&end))
     })
+}
+
+/// A rejoin takes over the times of deliveries and of pending escalations. The member may have held these timers for the whole
+/// isolation, and had nobody to compare its clock with.
+fn is_timed_by_isolated_member(entry: &LogEntry, reason: Reason) -> bool {
+    let is_merged_escalation = reason == Reason::Escalation && matches!(entry.has, KnownLevel::Unknown(_));
+    is_merged_escalation || entry.sent.is_some_and(|sent| sent.isolated)
 }

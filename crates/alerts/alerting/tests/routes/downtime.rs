@@ -62,3 +62,22 @@ fn an_unconfirmed_new_level_does_not_resolve_its_group() {
     resume(story.level("a", Critical).until(40).level("a", Warning), 36_000);
     assert_eq!(story.until(36_100).got, ["30 webhook0 +a"]);
 }
+
+#[test]
+fn an_escalation_that_an_isolated_member_has_timed_proves_no_downtime() {
+    for (is_merged, expected) in [(true, Critical), (false, Ok)] {
+        let [mut isolated, mut cluster] =
+            [(); 2].map(|()| Story::with("escalate", json!({ "after": "30s", "topic": "boss" })));
+        if is_merged {
+            let fork = cluster.member.index;
+            isolated.level("a", Critical);
+            cluster.now = 3000 * SECOND;
+            cluster.merge(&isolated, fork).report("a", Critical, |event| event.state.time = 0).end_rejoin();
+        } else {
+            cluster.level("a", Critical);
+        }
+
+        resume(&mut cluster, 3000);
+        assert_eq!(cluster.until(3100).member.catalog.alerting().topics.level("boss", "a"), expected);
+    }
+}
