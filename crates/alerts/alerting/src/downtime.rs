@@ -20,11 +20,23 @@ pub struct Downtime {
     pub(crate) revision: u64,
 }
 
+impl Downtime {
+    /// Whether the clock was ahead when it made pages look overdue. A small correction disproves nothing.
+    fn is_disproved(&self, now: Time) -> bool {
+        now < self.ended - MINUTE
+    }
+}
+
 impl Alerting {
+    /// Otherwise the holds would return when a corrected clock reaches the time that it has shown before.
+    pub fn forget_disproved_downtime(&mut self, now: Time) {
+        self.downtime.take_if(|downtime| downtime.is_disproved(now));
+    }
+
     /// `latest` is what the alert's node would report of a point that has made no event.
     pub(crate) fn downtime_hold(&self, alert: &Alert, latest: Option<&Event>, now: Time) -> Option<Hold> {
-        let Downtime { ended, revision } = self.downtime?;
-        if now < ended || self.is_reported_after(revision, alert) {
+        let Downtime { ended, revision } = self.downtime.filter(|downtime| !downtime.is_disproved(now))?;
+        if self.is_reported_after(revision, alert) {
             return None;
         }
 

@@ -95,6 +95,7 @@ impl Notifier {
 
     /// Takes the changes of commands before anybody can read them.
     pub fn collect(&self, catalog: &mut Catalog) {
+        catalog.alerting_mut().forget_disproved_downtime(self.clock.wall());
         self.state.lock().changes.append(catalog.take_plan_inputs());
     }
 

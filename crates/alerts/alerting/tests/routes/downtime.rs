@@ -81,3 +81,23 @@ fn an_escalation_that_an_isolated_member_has_timed_proves_no_downtime() {
         assert_eq!(cluster.until(3100).member.catalog.alerting().topics.level("boss", "a"), expected);
     }
 }
+
+fn correct_clock(story: &mut Story, seconds: i64) {
+    story.now = seconds * SECOND;
+    story.member.catalog.alerting_mut().forget_disproved_downtime(story.now);
+}
+
+#[test]
+fn a_start_with_the_clock_ahead_holds_nothing_after_the_correction() {
+    let mut story = resumed_at(1200);
+    correct_clock(&mut story, 110);
+    story.until(1200).got.clear();
+    assert_eq!(story.until(1300).got, ["1230 webhook0 +a", "1230 webhook0 +b"]);
+}
+
+#[test]
+fn a_small_correction_of_the_clock_releases_nothing() {
+    let mut story = resumed_at(36_000);
+    correct_clock(&mut story, 35_970);
+    assert_eq!(story.until(36_200).got, [""; 0]);
+}
