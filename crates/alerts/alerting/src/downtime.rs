@@ -2,8 +2,8 @@
 //!
 //! Nothing here is stored, and `apply` never depends on it. See [`Alerting::find_downtime`] for how downtime is recognized.
 
-use crate::{Alert, Alerting, Hold};
-use model::{Event, Time};
+use crate::{Alert, AlertKey, Alerting, Hold};
+use model::{Event, Name, Time};
 
 const MINUTE: Time = 60_000_000_000;
 
@@ -12,6 +12,9 @@ const POINT_AGE_MAX: Time = 2 * MINUTE;
 
 /// A source that has not reported for so long may report rarely, and its alerts count as they are.
 const CONFIRMATION_TIMEOUT: Time = 5 * MINUTE;
+
+/// By default, Prometheus resends a firing alert within this time.
+const RESEND_INTERVAL_MAX: Time = 2 * MINUTE;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Downtime {
@@ -28,6 +31,21 @@ impl Downtime {
 }
 
 impl Alerting {
+    /// Begins the holds. All groups must be planned again.
+    pub fn resume_after(&mut self, downtime: Downtime) {
+        self.downtime = Some(downtime);
+
+        // The alerts that a received one inhibits may be reported before its renewal.
+        self.holds.stopping.insert(Name::default(), downtime.ended + RESEND_INTERVAL_MAX);
+    }
+
+    /// Whether a received alert has passed its end during the downtime, and was not renewed since.
+    pub(crate) fn has_lapsed_in_downtime(&self, key: &AlertKey, now: Time) -> bool {
+        let has_lapsed =
+            |alert: &Alert| alert.source.is_received() && self.downtime_hold(alert, None, now).is_some();
+        self.downtime.is_some() && self.topics.by_key(key).is_some_and(has_lapsed)
+    }
+
     /// Otherwise the holds would return when a corrected clock reaches the time that it has shown before.
     pub fn forget_disproved_downtime(&mut self, now: Time) {
         self.downtime.take_if(|downtime| downtime.is_disproved(now));

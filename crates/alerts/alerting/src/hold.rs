@@ -49,7 +49,7 @@ pub struct Holds {
     /// The inhibitors that have just ended, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
     /// Until when the alerts of tasks that have just stopped still inhibit in the routing tree. It is not stored, so a restart
-    /// can only shorten that time.
+    /// can only shorten that time. The empty name stands for the received alerts that have lapsed during downtime.
     pub(crate) stopping: BTreeMap<Name, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,

@@ -46,7 +46,7 @@ pub struct Alerting {
     /// Set while this isolated member is not known to get all points of its series.
     pub partial_view: Option<PartialView>,
     pub(crate) observations: Observations,
-    pub downtime: Option<Downtime>,
+    pub(crate) downtime: Option<Downtime>,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,

@@ -227,11 +227,11 @@ impl ReplicatedState {
     pub fn set_delivering(&self, delivering: bool) {
         if delivering && !self.is_delivering() {
             let downtime = self.catalog.read_recursive().alerting().find_downtime(self.notifier.clock.wall());
-            if downtime.is_some() {
+            if let Some(downtime) = downtime {
                 tracing::warn!(
                     "notifications are long overdue; firing alerts page only after their next report"
                 );
-                self.catalog.write().alerting_mut().downtime = downtime;
+                self.catalog.write().alerting_mut().resume_after(downtime);
             }
         }
 

@@ -135,10 +135,12 @@ impl Alerting {
     }
 
     /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it. The alert of a stopped
-    /// task cannot end, so it inhibits only for as long as a reload may take.
+    /// task cannot end, so it inhibits only for as long as a reload may take. A lapsed one does for as long as a renewal may.
     pub fn inhibiting_rule(&self, topic: &str, alert: &Alert, now: Time) -> Option<(Hold, &AlertKey)> {
         self.groups.inhibiting(self.tree_of(topic, alert)?, alert, |source| {
-            !self.scripts.is_stopped(&source.task)
+            let is_unconfirmed =
+                self.scripts.is_stopped(&source.task) || self.has_lapsed_in_downtime(source, now);
+            !is_unconfirmed
                 || self.holds.stopping.get(&source.task).is_some_and(|until| is_in_grace(*until, now))
         })
     }

@@ -16,7 +16,9 @@ fn resume(story: &mut Story, seconds: i64) {
     story.owner = Owner::default();
     story.member.restart();
     let state = story.member.catalog.alerting_mut();
-    state.downtime = state.find_downtime(story.now);
+    if let Some(downtime) = state.find_downtime(story.now) {
+        state.resume_after(downtime);
+    }
 }
 
 #[test]
@@ -100,4 +102,35 @@ fn a_small_correction_of_the_clock_releases_nothing() {
     let mut story = resumed_at(36_000);
     correct_clock(&mut story, 35_970);
     assert_eq!(story.until(36_200).got, [""; 0]);
+}
+
+/// Prometheus reports the alert that inhibits warnings, with a validity of four minutes.
+fn receive_gateway(story: &mut Story) {
+    let mut state = event(0, 0, &[], "gateway", Critical).state.clone();
+    state.time = story.now;
+    state.duration = story.now;
+    let tags = TagSet::new([("dc", "eu"), ("host", "gateway")]);
+    let report = alerting::received::event(state, Ok, tags, Vec::new());
+
+    let alerts = vec![(report.into(), story.now + 240 * SECOND)];
+    let command = Command::ReceiveAlerts { alerts, now: story.now, limits: OutboxLimits::default() };
+    story.member.apply(&command).unwrap();
+}
+
+#[test]
+fn a_lapsed_received_alert_inhibits_only_until_its_renewal_is_overdue() {
+    for (is_renewed, expected) in [(false, "36150 webhook0 +a"), (true, "36110 webhook0 +gateway")] {
+        let mut story = Story::routed(json!({"group_by": ["host"]}));
+        receive_gateway(&mut story);
+        story.until(100).got.clear();
+
+        resume(&mut story, 36_000);
+        let report = story.publication("a", Warning, |_| ());
+        story.member.apply(&report).unwrap();
+        story.until(36_100);
+        if is_renewed {
+            receive_gateway(&mut story);
+        }
+        assert_eq!(story.until(36_280).got, [expected]);
+    }
 }
