@@ -134,3 +134,15 @@ fn a_lapsed_received_alert_inhibits_only_until_its_renewal_is_overdue() {
         assert_eq!(story.until(36_280).got, [expected]);
     }
 }
+
+#[test]
+fn a_reminder_lists_only_the_unconfirmed_alerts_that_the_last_notification_had() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).level("b", Critical).level("c", Critical).until(40).silence("host=c", 3600);
+    assert_eq!(story.until(400).got, ["30 webhook0 +a +b +c", "330 webhook0 +a +b"]);
+
+    resume(&mut story, 36_000);
+    let report = story.publication("a", Critical, |_| ());
+    story.member.apply(&report).unwrap();
+    assert_eq!(story.until(36_200).got[2..], ["36010 webhook0 +a +b"]);
+}

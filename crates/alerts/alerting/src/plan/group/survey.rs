@@ -195,8 +195,9 @@ fn current_alerts<'a>(
 
         let listed = entry.listed_alert(id);
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
-            // It must not page together with a confirmed alert of its group. No source reports a summary.
-            if listed.is_none()
+            // It must not page together with a confirmed alert of its group. One that the last notification had stays listed,
+            // or its confirmation would page again. No source reports a summary.
+            if listed.is_none_or(|listed| !listed.is_confirmed)
                 && !alert.source.is_summary()
                 && let Some(hold) = context.downtime_hold(state, alert)
             {
