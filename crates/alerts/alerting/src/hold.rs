@@ -48,8 +48,8 @@ pub struct Holds {
     pub inhibitors: Inhibitors,
     /// The inhibitors that have just ended, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
-    /// Until when the alerts of tasks that have just stopped still inhibit in the routing tree. It is not stored, so a restart
-    /// can only shorten that time. The empty name stands for the received alerts that have lapsed during downtime.
+    /// Until when the alerts of tasks that have just stopped still inhibit in the routing tree. Unlike `fading`, it is not
+    /// stored, and `apply` never depends on it. The empty name stands for the received alerts that have lapsed during downtime.
     pub(crate) stopping: BTreeMap<Name, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,
@@ -80,6 +80,11 @@ impl Holds {
         for source in sources.cloned().collect::<Vec<_>>() {
             self.set_inhibitors(source, Vec::new(), until);
         }
+    }
+
+    /// Lets a task's alerts inhibit in the routing tree for as long after its stop as a reload may take.
+    pub fn note_stop(&mut self, task: &Name, at: Time) {
+        self.stopping.insert(task.clone(), at.saturating_add(RELOAD_GRACE));
     }
 
     /// When a hold may end by the clock alone.

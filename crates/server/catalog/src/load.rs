@@ -5,7 +5,7 @@ pub(crate) mod history;
 
 use crate::key::Key;
 use crate::version::SUPPORTED;
-use crate::{Catalog, Change, Error, Task, codec};
+use crate::{Catalog, Change, Error, Status, Task, codec};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -195,6 +195,13 @@ impl Catalog {
         // Deliveries refer to their events, so they are loaded last.
         for (key, value) in deliveries {
             catalog.load_one(key, value.as_ref())?;
+        }
+
+        // The time of a stop is not stored, but disabling a task modifies it.
+        for task in catalog.definitions.tasks.values() {
+            if task.status == Status::Disabled && catalog.alerting.topics.has_firing(&task.id) {
+                catalog.alerting.holds.note_stop(&task.id, task.modified);
+            }
         }
 
         catalog.alerting.has_version_5 = catalog.has_version_5();

@@ -83,7 +83,7 @@ impl Alerting {
     fn set_task_state(&mut self, task: &Name, state: TaskState) {
         if state != TaskState::Running && !self.scripts.is_stopped(task) && self.topics.has_firing(task) {
             self.holds.stopping.retain(|_, until| *until > self.clock);
-            self.holds.stopping.insert(task.clone(), self.clock.saturating_add(RELOAD_GRACE));
+            self.holds.note_stop(task, self.clock);
         }
 
         self.groups.touch_sources(task);

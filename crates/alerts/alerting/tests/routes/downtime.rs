@@ -1,6 +1,8 @@
 //! Alerts that were firing before long downtime.
 
 use super::*;
+use crate::common::task;
+use catalog::{Status, TaskPatch};
 
 /// The alerts `a` and `b` fire in groups of their own. The server stops at 100 seconds, and starts again at this time.
 fn resumed_at(seconds: i64) -> Story {
@@ -145,4 +147,22 @@ fn a_reminder_lists_only_the_unconfirmed_alerts_that_the_last_notification_had()
     let report = story.publication("a", Critical, |_| ());
     story.member.apply(&report).unwrap();
     assert_eq!(story.until(36_200).got[2..], ["36010 webhook0 +a +b"]);
+}
+
+#[test]
+fn a_restart_does_not_shorten_the_inhibition_by_a_disabled_task() {
+    let mut story = Story::routed(json!({"group_by": ["host"]}));
+    story.apply(Command::CreateTask { task: task("up", Status::Enabled), now: 0 });
+    story.apply(Command::StartTask {
+        id: "up".into(),
+        continues: None,
+        definition: vec![1],
+        topics: Vec::new(),
+    });
+    story.report("gateway", Critical, |event| event.task = "up".into()).until(100).level("a", Warning);
+
+    let patch = TaskPatch { status: Some(Status::Disabled), ..TaskPatch::default() };
+    story.apply(Command::UpdateTask { id: "up".into(), patch, now: story.now });
+    resume(&mut story, 100);
+    assert_eq!(story.until(300).got, ["30 webhook0 +gateway", "190 webhook0 +a"]);
 }
