@@ -1,6 +1,8 @@
-//! Levels that a topic has and its alert node has not, because a user resolved the alert or the topic ignored an event. The
-//! shards give them to the nodes.
+//! Levels that a topic has and its alert node has not, because a user resolved the alert, the topic ignored an event, or a
+//! shard lost the entry that caused one. The shards give them to the nodes.
 
+use crate::record::Origin;
+use crate::{Alert, Alerting};
 use alert_types::EventKey;
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -34,6 +36,40 @@ impl Reset {
     pub fn to(state: Option<&EventState>, after: Time, index: u64) -> Reset {
         let (level, begun) = state.map_or((Level::Ok, after), |state| (state.level, state.begun()));
         Reset { after, level, begun, index }
+    }
+
+    /// Whether it only repeats the alert's last event, for a node that may have lost it.
+    pub fn repeats(&self, alert: &Alert) -> bool {
+        is_from_node(alert) && self.after == alert.state.time && self.index > alert.revision
+    }
+}
+
+/// Whether the record is that of an alert node's event.
+fn is_from_node(alert: &Alert) -> bool {
+    matches!(alert.origin, Origin::Reported | Origin::Silent) && !alert.source.node.is_empty()
+}
+
+impl Alerting {
+    /// [Repeats](Reset::repeats) the last events of the alerts whose levels have changed since a time of the cluster's clock.
+    /// Records do not name their shards, so this includes events that the nodes still have and will ignore.
+    pub fn reset_changed_since(&mut self, since: Time) {
+        let mut changed = Vec::new();
+        for (topic, _) in self.topics.iter() {
+            for id in self.topics.ids(topic) {
+                let Some(alert) = self.topics.latest(topic, &id) else { continue };
+                if alert.phase.since >= since && is_from_node(alert) {
+                    changed.push(((topic.clone(), id), alert));
+                }
+            }
+        }
+
+        // Pending resets are newer than these events, and must not be replaced.
+        changed.retain(|(key, _)| !self.resets.all().contains_key(key));
+        changed.sort_by_key(|(key, alert)| (alert.phase.since, key.clone()));
+
+        for ((topic, id), alert) in changed.into_iter().rev().take(RESETS_MAX / 2) {
+            self.resets.put(&topic, &id, Reset::to(Some(&*alert.state), alert.state.time, self.revision));
+        }
     }
 }
 

@@ -152,8 +152,8 @@ impl Catalog {
             Command::RemoveMember { id, now } => roster.remove_member(*id, *now),
             Command::Place { epoch, shards } => roster.place_shards(*epoch, shards),
             Command::ShardVoters { shard, voters } => roster.set_voters(*shard, voters),
-            Command::BeginTerm { shard, term, last_index } => {
-                Ok(roster.begin_term(*shard, *term, *last_index))
+            Command::BeginTerm { shard, term, last_index, clock } => {
+                Ok(self.begin_term(*shard, *term, *last_index, *clock))
             }
             Command::StartTask { id, continues, definition, topics } => {
                 definitions.start_task(alerting, id, continues.as_deref(), definition, topics)

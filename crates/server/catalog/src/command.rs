@@ -523,6 +523,8 @@ pub enum Command {
         shard: u32,
         term: u64,
         last_index: u64,
+        /// The clock of the log's last entry.
+        clock: Time,
     },
     /// Like [`Command::PublishCountedEvents`], but ignores the events of entries that a later leader of their shard lacks.
     /// Needs cluster version 5.

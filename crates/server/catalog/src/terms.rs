@@ -1,35 +1,40 @@
 //! Where the latest terms of each shard's log began, which fences off the events of lost entries.
 //!
 //! A power failure can elect a leader that lacks committed entries. A former leader that has kept them may publish their
-//! events at any time, and the events of new entries at the same indexes would then count as replays.
+//! events at any time, and the events of new entries at the same indexes would then count as replays. The events that it has
+//! already published stay, and their alert nodes continue from them.
 //!
 //! A shard's terms must never fall while they are recorded. A recovered shard continues above them, and a new group or cluster
 //! starts without them.
 
-use crate::members::Roster;
 use crate::{Catalog, Outcome};
-use model::Identity;
+use model::{Identity, Time};
 use std::collections::BTreeMap;
 
 /// Terms that are kept for each shard. They also fence the leaders of all earlier terms.
 const TERMS_MAX: usize = 16;
 
+/// Nanoseconds by which the clock of a shard's log may be ahead of the one that dates its events.
+const CLOCK_TOLERANCE: Time = 10_000_000_000;
+
 /// By term, the last index of the shard's log when its leader began.
 pub(crate) type TermStarts = BTreeMap<u64, u64>;
 
-impl Roster {
-    pub(crate) fn begin_term(&mut self, shard: u32, term: u64, last_index: u64) -> Outcome {
-        let starts = self.terms.get_or_default(shard);
+impl Catalog {
+    pub(crate) fn begin_term(&mut self, shard: u32, term: u64, last_index: u64, clock: Time) -> Outcome {
+        let has_lost_events = self.alerting.marks.last_taken_index(shard) > last_index;
+        if has_lost_events && term > self.last_term(shard) {
+            self.alerting.reset_changed_since(clock.saturating_sub(CLOCK_TOLERANCE));
+        }
 
+        let starts = self.roster.terms.get_or_default(shard);
         starts.entry(term).or_insert(last_index);
         if starts.len() > TERMS_MAX {
             starts.pop_first();
         }
         Outcome::Done
     }
-}
 
-impl Catalog {
     /// The highest term that a leader of the shard has recorded; 0 if there is none.
     pub fn last_term(&self, shard: u32) -> u64 {
         self.roster.terms.get(&shard).and_then(|starts| starts.keys().next_back()).copied().unwrap_or(0)
@@ -50,7 +55,9 @@ mod tests {
     use std::sync::Arc;
 
     fn begin(catalog: &mut Catalog, term: u64, last_index: u64) {
-        catalog.apply(catalog.applied() + 1, &Command::BeginTerm { shard: 0, term, last_index }).unwrap();
+        catalog
+            .apply(catalog.applied() + 1, &Command::BeginTerm { shard: 0, term, last_index, clock: 0 })
+            .unwrap();
     }
 
     /// Returns the shard's mark afterwards.

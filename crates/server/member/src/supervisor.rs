@@ -9,6 +9,7 @@ use catalog::tables::Tables;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
+use model::Time;
 use pipeline::task::{RestoredLevels, Task};
 use shard::definition::Run;
 use shard::entry::TaskEntry;
@@ -25,15 +26,23 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Entries per batch when padding a log that a power failure truncated.
 const PADDING_BATCH_MAX: u64 = 10_000;
 
-/// Restores the pipeline up to the end of the log, and returns the leader's term. The shard accepts points after the first
+/// Where a leader begins.
+pub struct TermStart {
+    pub term: u64,
+    /// The clock of the log's last entry.
+    pub clock: Time,
+}
+
+/// Restores the pipeline up to the end of the log. The shard accepts points after the first
 /// [`reconcile`]. `was_down` is false after a failover, for which the writes have only waited.
-pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64, Failure> {
+pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<TermStart, Failure> {
     let begun = Instant::now();
     let _held = replica.hold_checkpoints().await;
     let term = replica.journal.begin().await?;
     let led = replica.feed.lead(term).await;
     let led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
     let has_timers = host.router.tasks().iter().any(|task| task.has_timers(host.recovery.settings.lifetimes));
+    let clock = led.clock;
 
     replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
     replica.intake.with(|open| {
@@ -45,7 +54,7 @@ pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64,
     // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
     tracing::info!(shard = replica.shard, term, took = ?begun.elapsed(), "leads the shard");
-    Ok(term)
+    Ok(TermStart { term, clock })
 }
 
 /// Supervises a shard of a standalone server.
@@ -107,9 +116,17 @@ fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<RestoredLevels
             resets.range((topic.into(), "".into())..).take_while(|((name, _id), _reset)| **name == *topic);
         for ((_, id), reset) in of_topic {
             let found = found.get_or_insert_default();
-            found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
             let catalog = host.catalog();
-            if catalog.alerting().topics.latest(topic, id).is_some_and(is_imported) {
+            let latest = catalog.alerting().topics.latest(topic, id);
+            if let Some(repeated) = latest.filter(|latest| reset.repeats(latest)) {
+                if *repeated.source.task == *task.id && *repeated.source.node == *alert.node {
+                    found.add_published(&alert.node, &repeated.group, &repeated.state);
+                }
+                continue;
+            }
+
+            found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
+            if latest.is_some_and(is_imported) {
                 found.set_reset_imported(&alert.node, id);
             }
         }
@@ -227,6 +244,10 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let logged = join_all(entries.iter().map(|(_, _, entry)| replica.log_task(entry))).await;
     // A task that cannot start in this shard does not hold up the others.
     if logged.iter().all(|logged| matches!(logged, Ok(()) | Err(ProposeError::TooLarge { .. }))) {
+        if !replica.intake.accepts_points() {
+            // The first points must find the levels of lost entries. The caller retries after a failure.
+            log_resets(host, replica, changes).await;
+        }
         replica.intake.admit_points();
     }
 

@@ -1,7 +1,7 @@
 //! The alert states that alert nodes restore from their topics. [`RestoredLevels`] is a stored format, so start times and
 //! resets are additional tables in its map, under names that no node has.
 
-use model::{Level, Time};
+use model::{EventState, Level, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -16,6 +16,35 @@ const BEGUN: &str = " begun";
 const INHERITED: &str = " inherited";
 const IMPORTED: &str = " imported";
 const RESETS: &str = " resets";
+
+/// These end with [`RESETS`], so that they are replaced together with the resets.
+const PUBLISHED: &str = " published resets";
+const PUBLISHED_BEGUN: &str = " published begun resets";
+
+/// The last events that the topics have of a node's groups, after a shard has lost entries. They are listed by group ID, because
+/// groups may share an alert ID.
+#[derive(Clone, Copy)]
+pub(crate) struct PublishedEvents<'a> {
+    events: &'a Table,
+    begun: &'a Table,
+    /// If false, they change no group that is OK, which saves building its ID.
+    pub has_firing: bool,
+}
+
+pub(crate) struct PublishedEvent {
+    pub level: Level,
+    pub time: Time,
+    /// When the alert left OK.
+    pub begun: Time,
+}
+
+impl PublishedEvents<'_> {
+    pub fn get(self, group: &str) -> Option<PublishedEvent> {
+        let &(level, time) = self.events.get(group)?;
+        let &(_, begun) = self.begun.get(group)?;
+        Some(PublishedEvent { level, time, begun })
+    }
+}
 
 /// The levels that a node is to take, and when the alerts left OK. A reset applies to an alert only while the node's last
 /// event for it has a certain time: a later event has brought the topic and the node into agreement again. With
@@ -96,8 +125,27 @@ impl RestoredLevels {
     }
 
     pub(crate) fn resets(&self, node: &str) -> Option<Resets<'_>> {
-        let found = self.0.iter().find(|(name, _)| name.strip_suffix(RESETS) == Some(node));
-        found.map(|(_, table)| Resets { table, has_untimed: has_time(table, Time::MIN) })
+        self.table(node, RESETS).map(|table| Resets { table, has_untimed: has_time(table, Time::MIN) })
+    }
+
+    /// Makes a node continue from an event of a group, if it has lost that event.
+    pub fn add_published(&mut self, node: &str, group: &str, event: &EventState) {
+        for (suffix, time) in [(PUBLISHED, event.time), (PUBLISHED_BEGUN, event.begun())] {
+            self.0
+                .entry(format!("{node}{suffix}"))
+                .or_default()
+                .insert(group.to_owned(), (event.level, time));
+        }
+    }
+
+    pub(crate) fn published(&self, node: &str) -> Option<PublishedEvents<'_>> {
+        let events = self.table(node, PUBLISHED)?;
+        let has_firing = events.values().any(|(level, _)| *level != Level::Ok);
+        Some(PublishedEvents { events, has_firing, begun: self.table(node, PUBLISHED_BEGUN)? })
+    }
+
+    fn table(&self, node: &str, suffix: &str) -> Option<&Table> {
+        self.0.iter().find(|(name, _)| name.strip_suffix(suffix) == Some(node)).map(|(_, table)| table)
     }
 
     /// Replaces all resets by those of `new`. Returns true if they differ.
@@ -110,7 +158,7 @@ impl RestoredLevels {
 
     /// Replaces the tables of the node `to` by those of the node `from` in the task's previous run.
     pub(crate) fn take_over(&mut self, to: &str, old: &mut RestoredLevels, from: &str) {
-        for suffix in ["", BEGUN, INHERITED, IMPORTED, RESETS] {
+        for suffix in ["", BEGUN, INHERITED, IMPORTED, RESETS, PUBLISHED, PUBLISHED_BEGUN] {
             match old.0.remove(&format!("{from}{suffix}")) {
                 Some(table) => self.0.insert(format!("{to}{suffix}"), table),
                 None => self.0.remove(&format!("{to}{suffix}")),

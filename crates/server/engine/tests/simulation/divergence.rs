@@ -1,4 +1,4 @@
-//! Two members lose their power and committed entries, while the third keeps running.
+//! A power failure elects a leader that lacks committed entries, which another member has kept.
 
 use super::member::{Client, SHARDS, name};
 use super::oracle;
@@ -7,7 +7,7 @@ use super::story::Story;
 use super::writers::write_lines;
 use cluster::MemberId;
 use store::Sync;
-use test_engine::receivers::{CRITICAL, OK, alert_script, point};
+use test_engine::receivers::{CRITICAL, OK, WARNING, alert_script, point};
 use test_support::{LIMIT, until_async};
 
 const SURVIVOR: MemberId = 1;
@@ -58,8 +58,8 @@ async fn longest_log(client: &Client) -> Option<u64> {
     status.shards.iter().map(|shard| shard.group.last_index).max()
 }
 
-/// Leaves the survivor cut off, with committed entries that the others lack, and with their unpublished events.
-async fn lose_entries() -> Story {
+/// Opens a cluster that flushes its logs only for the control group.
+async fn open() -> Story {
     let mut story = open_with(3, Sync::Interval(LIMIT), None).await;
     let script = format!("{}.post('{}')\n{COUNTS}", alert_script("m", ""), story.receivers.url("script"));
     story.define_task("t", &script).await.unwrap();
@@ -67,7 +67,12 @@ async fn lose_entries() -> Story {
     for member in &story.members {
         member.stop_forcing_checkpoints();
     }
+    story
+}
 
+/// Leaves the survivor cut off, with committed entries that the others lack, and with their unpublished events.
+async fn lose_entries() -> Story {
+    let mut story = open().await;
     let survivor = client(&story, SURVIVOR);
     lead_all_shards(&survivor).await;
     write(&survivor, "before", OK, 1).await;
@@ -132,6 +137,69 @@ fn late_events_of_lost_entries_hide_no_later_alert() {
         // The shards do not know these alerts, and would never resolve them.
         for host in hosts("lost") {
             assert!(story.receivers.levels("script", &host).is_empty(), "{host}");
+        }
+        story.close().await;
+    });
+}
+
+/// The levels of some hosts before a power failure, of their lost points, and of their next points.
+const LEVELS: [(&str, [&str; 3]); 4] = [
+    ("spike", [OK, CRITICAL, OK]),
+    ("dip", [CRITICAL, OK, CRITICAL]),
+    ("peak", [WARNING, CRITICAL, WARNING]),
+    ("step", [OK, CRITICAL, CRITICAL]),
+];
+
+/// Writes one column of [`LEVELS`], and waits until the topic has had this many events for each host number.
+async fn write_levels(client: &Client, column: usize, events: u64) {
+    for (prefix, levels) in LEVELS {
+        write(client, prefix, levels[column], column as u64 + 1).await;
+    }
+
+    until_async("the events", async || {
+        let collected = client.ask(|engine| async move {
+            engine.settle().await;
+            let catalog = engine.catalog();
+            catalog.alerting().topics.iter().map(|(_, topic)| topic.collected()).max()
+        });
+        collected.await.flatten() == Some(8 * events)
+    })
+    .await;
+}
+
+#[test]
+fn alerts_continue_from_the_published_events_of_lost_entries() {
+    super::scene(async || {
+        let mut story = open().await;
+        let first = client(&story, SURVIVOR);
+        write_levels(&first, 0, 2).await;
+        assert!(story.catch_up().await);
+        until_async("the transfer of the control group", async || {
+            first.ask(|engine| async move { engine.hand_over(None, Some(name(SURVIVOR))).await }).await;
+            leader(std::slice::from_ref(&first), None).await
+        })
+        .await;
+        lead_all_shards(&first).await;
+
+        // A member that got both would flush the points together with their events.
+        let [with_points, with_events] = VICTIMS;
+        story.cluster.net.block_groups(0..=0, [with_points]);
+        story.cluster.net.block_groups(1..=u64::from(SHARDS), [with_events]);
+        story.delay_flushes(&[with_points]);
+        write_levels(&first, 1, 2 + 4).await;
+
+        story.cut_power(&[SURVIVOR, with_points]).await;
+        story.cluster.net.heal();
+        story.cut_off(SURVIVOR);
+        story.restart_all().await.unwrap();
+
+        let second = client(&story, with_events);
+        write_levels(&second, 2, 2 + 4 + 3).await;
+        assert!(counted(&second, "step").await < 3 * 8, "the power failure has lost nothing");
+        for (prefix, [.., last]) in LEVELS {
+            for host in hosts(prefix) {
+                story.receivers.wait_for("script", &host, last).await;
+            }
         }
         story.close().await;
     });

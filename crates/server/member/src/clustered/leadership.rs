@@ -135,9 +135,9 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         member.check_clock().await;
         member.collect_crashes(replica).await;
         match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
-            Ok(term) => {
+            Ok(supervisor::TermStart { term, clock }) => {
                 let last_index = replica.feed.committed();
-                state.fence = Some(Command::BeginTerm { shard: replica.shard, term, last_index });
+                state.fence = Some(Command::BeginTerm { shard: replica.shard, term, last_index, clock });
                 state.led = Some((term, Instant::now()));
             }
             Err(why) => return cannot_lead(member, replica, state, &why).await,

@@ -29,7 +29,7 @@ use crate::lookback::Lookback;
 use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
 use crate::observed::Gap;
 use crate::reshard::Targets;
-use crate::restored::Resets;
+use crate::restored::{PublishedEvent, PublishedEvents, Resets};
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
 use crate::state::{States, Trailer};
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
@@ -98,6 +98,7 @@ struct FeedContext<'a> {
     /// Level and time of this node's events as the topics have them, by event id.
     remembered: Option<&'a BTreeMap<String, (Level, Time)>>,
     resets: Option<Resets<'a>>,
+    published: Option<PublishedEvents<'a>>,
     /// There is state of groups that have ended.
     departed: bool,
     /// Buffer for rendering templates.
@@ -116,7 +117,13 @@ impl<'a> FeedContext<'a> {
         let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
         let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
         let departed = departed.is_some_and(|departed| !departed.is_empty());
-        FeedContext { remembered, resets: restored.resets(cx.name), departed, scratch: String::new() }
+        FeedContext {
+            remembered,
+            resets: restored.resets(cx.name),
+            published: restored.published(cx.name),
+            departed,
+            scratch: String::new(),
+        }
     }
 
     /// True if a new group may have an earlier state.
@@ -129,6 +136,28 @@ impl<'a> FeedContext<'a> {
     fn may_reset(&self, memory: Option<&Memory>) -> Option<Time> {
         let resets = self.resets?;
         Some(memory.and_then(Memory::last).unwrap_or(Time::MIN)).filter(|last| resets.any_after(*last))
+    }
+
+    /// A group's event before the time `t` that the topics have and the node has lost. Points up to the event's time are being
+    /// resent, and must be compared with the level that preceded them.
+    #[inline]
+    fn lost_event(
+        &self,
+        cx: &Cx<'_>,
+        states: &States<Memory>,
+        group: u32,
+        t: Time,
+    ) -> Option<PublishedEvent> {
+        let published = self.published?;
+        let is_firing = level_of(states, group) != Level::Ok;
+        if !is_firing && !published.has_firing {
+            return None;
+        }
+
+        let event = published.get(&cx.group(group).id())?;
+        let is_lost = states.peek(group).and_then(Memory::last).is_none_or(|last| last < event.time);
+        let is_either_firing = is_firing || event.level != Level::Ok;
+        (is_lost && is_either_firing && event.time < t).then_some(event)
     }
 }
 
@@ -300,7 +329,10 @@ impl Operator {
 
             self.summarize(cx, states, group, (&run.rows, row), &columns);
             // Nearly all points of nearly all alerts end here.
-            if evaluation.is_calm(row) && self.is_idle(states, group, context) {
+            if evaluation.is_calm(row)
+                && self.is_idle(states, group, context)
+                && context.lost_event(cx, states, group, run.rows.times[row]).is_none()
+            {
                 self.trace(cx, group, &run.rows, row, Level::Ok, None);
                 continue;
             }
@@ -339,6 +371,7 @@ impl Operator {
         let tags = rows.tags.get(row, series);
         self.restore_earlier(cx, states, group, rows.name(row), tags, context);
         self.reset(cx, states, group, rows.name(row), tags, context);
+        self.restore_lost(cx, states, group, rows.times[row], context);
 
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
@@ -395,6 +428,7 @@ impl Operator {
             return false;
         }
 
+        self.restore_lost(cx, states, batch.group, batch.time, context);
         let columns = self.watched_columns(cx, states, &batch.rows);
         for row in 0..batch.rows.len() {
             self.summarize(cx, states, batch.group, (&batch.rows, row), &columns);
@@ -529,6 +563,25 @@ impl Operator {
 
         states.get(group).reset(level, begun);
         let inhibits = self.update_legacy(cx, states, group, &group_id, level);
+        self.send_inhibitors(cx, &group_id, inhibits);
+    }
+
+    /// Continues from a group's [lost event](FeedContext::lost_event), if it has one.
+    fn restore_lost(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        t: Time,
+        context: &FeedContext<'_>,
+    ) {
+        let Some(event) = context.lost_event(cx, states, group, t) else { return };
+        let memory = states.get(group);
+        memory.suppressed = None;
+        memory.restore(event.level, event.time, event.begun, self.flapping.as_ref());
+
+        let group_id: Name = cx.group(group).id().into();
+        let inhibits = self.update_legacy(cx, states, group, &group_id, event.level);
         self.send_inhibitors(cx, &group_id, inhibits);
     }
 
