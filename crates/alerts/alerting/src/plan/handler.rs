@@ -122,7 +122,10 @@ impl Case<'_> {
         }
 
         // The receiver may have seen the event's own key, and would drop a correction under it.
-        let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
+        let is_correction = self.entry.sent.is_some_and(|sent| {
+            let repeats_level = self.entry.doubts > 0 && sent.level == alert.level();
+            sent.time >= alert.state.time || repeats_level
+        });
         let key = if is_correction { IdempotencyKey::New } else { IdempotencyKey::OfEvent };
         self.context.at(due, reason, || self.send(alert, has, key))
     }

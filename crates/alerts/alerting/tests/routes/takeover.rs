@@ -2,6 +2,7 @@
 
 use super::{SECOND, Story, spec};
 use crate::common::owner::Owner;
+use alerting::results::{Content, Outcome, PlanResult};
 use catalog::Command;
 use model::Level::{Critical, Ok, Warning};
 use serde_json::json;
@@ -172,4 +173,19 @@ fn a_new_owner_repeats_nothing_for_an_alert_that_continues_in_another_topic() {
     story.apply(Command::DeleteTopic { topic: "cpu".into() }).until(200);
     story.owner = Owner::new(2);
     assert_eq!(story.until(400).got, ["30 webhook0 +a"]);
+}
+
+#[test]
+fn a_correction_has_a_key_of_its_own_although_the_alert_has_a_later_event() {
+    let mut story = Story::with("post", json!({}));
+    story.level("a", Critical).until(20).silence("host=a", 30).level("a", Critical);
+
+    let state = story.member.catalog.alerting();
+    let key = state.log.key(&"cpu".into(), &"h".into(), &"a".into()).unwrap();
+    let outcome = Outcome::Uncertain(Content { revision: state.revision, ..Content::default() });
+    let results = vec![PlanResult { key, at: story.now, outcome }];
+    story.apply(Command::RecordPlans { member: 2, results, now: story.now, limits: Default::default() });
+
+    story.owner.plan(&mut story.member, 100 * SECOND);
+    assert_ne!(story.owner.deliveries(&story.member).remove(0).variant, 0);
 }
