@@ -181,7 +181,7 @@ fn a_correction_has_a_key_of_its_own_although_the_alert_has_a_later_event() {
     story.level("a", Critical).until(20).silence("host=a", 30).level("a", Critical);
 
     let state = story.member.catalog.alerting();
-    let key = state.log.key(&"cpu".into(), &"h".into(), &"a".into()).unwrap();
+    let key = state.log.key("cpu", "h", &"a".into()).unwrap();
     let outcome = Outcome::Uncertain(Content { revision: state.revision, ..Content::default() });
     let results = vec![PlanResult { key, at: story.now, outcome }];
     story.apply(Command::RecordPlans { member: 2, results, now: story.now, limits: Default::default() });
