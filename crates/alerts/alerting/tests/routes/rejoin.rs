@@ -29,6 +29,7 @@ impl Story {
         self.member.apply(&command).unwrap();
         self.member.catalog.alerting_mut().age_observations(self.now, true);
         self.member.inputs.append(self.member.catalog.take_plan_inputs());
+        self.owner.plan(&mut self.member, self.now);
         self
     }
 }
