@@ -111,11 +111,8 @@ impl Alerting {
                 .iter()
                 .find(|other| other.is_firing() && other.source.task != *task);
 
-            if let Some(heir) = sharing.map(|other| other.source.clone()) {
-                let fed = self.downstream(topic);
-                self.transfer(id, &heir, |name, copy| {
-                    fed.contains(name) && copy.origin == Origin::Escalated && copy.source == alert.source
-                });
+            if let Some(heir) = sharing.cloned() {
+                self.transfer_escalations(topic, id, &alert, &heir);
                 self.edit_alerts(topic, id, |alerts| alerts.retain(|alert| alert.source.task != *task));
             } else if alert_types::is_silent(&event) {
                 self.put_alert(topic, Alert { origin: Origin::Silent, ..alert.retracted() });
@@ -126,6 +123,24 @@ impl Alerting {
 
         self.remove_left_topics();
         published
+    }
+
+    /// Gives the escalated copies of an orphan to another alert with its ID. The orphan's acknowledgement must not hold that alert.
+    fn transfer_escalations(&mut self, topic: &Name, id: &Name, orphan: &Alert, heir: &Alert) {
+        let fed = self.downstream(topic);
+        let is_copy = |alert: &Alert| alert.origin == Origin::Escalated && alert.source == orphan.source;
+
+        if self.has_version_5 && heir.ack.is_none() {
+            for name in &fed {
+                self.edit_alerts(name, id, |alerts| {
+                    for copy in alerts.iter_mut().filter(|alert| is_copy(alert)) {
+                        copy.ack = None;
+                    }
+                });
+            }
+        }
+
+        self.transfer(id, &heir.source, |name, alert| fed.contains(name) && is_copy(alert));
     }
 
     /// The topics that the alerts of a topic are published or escalated to, directly or not.

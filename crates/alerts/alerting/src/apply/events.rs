@@ -327,6 +327,10 @@ impl Alerting {
         let known = self.topics.with_id(topic, &event.state.id);
         // A task that starts continues from the level in its topic, whoever left it there.
         let is_adopted = |old: &Alert| {
+            // While both tasks have the alert, each has its own escalated copy.
+            if self.has_version_5 && alert.origin == Origin::Escalated && self.has_firing_original(old) {
+                return false;
+            }
             old.source.task.is_empty()
                 || (event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task))
         };

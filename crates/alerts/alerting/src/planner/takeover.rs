@@ -144,7 +144,7 @@ impl Candidate<'_> {
         let due = earliest_notification(&self.alert, timing, state.log.get(group));
 
         // If the clocks disagree, nobody knows how long the alert has waited.
-        let may_have_waited = due <= until || until < since;
+        let may_have_waited = due <= until || until < since.max(self.alert.phase.first_since);
         if !may_have_waited {
             return false;
         }

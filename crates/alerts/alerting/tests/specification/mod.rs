@@ -162,6 +162,29 @@ fn the_recovery_of_a_rule_leaves_the_timers_of_another_with_its_id() {
 }
 
 #[test]
+fn the_acknowledgement_of_a_stopped_rule_holds_no_escalation_of_another_with_its_id() {
+    use Step::*;
+
+    let acknowledged = [Level((0, 0), 3), Wait(4), Acknowledge((0, 0)), Disable(0)];
+    let rising = [Level((1, 0), 2), Level((1, 0), 3), Wait(6)];
+    assert_holds(&[&acknowledged[..], &rising].concat());
+
+    let inherited = [Level((1, 0), 3), Delete(0), Wait(6)];
+    let world = play(SUPPORTED, &[&acknowledged[..], &inherited].concat());
+    let escalated = world.member.catalog.alerting().topics.alert("chief", "0", "1").unwrap();
+    assert_eq!(escalated.ack, None);
+}
+
+#[test]
+fn an_alert_that_was_sent_early_after_a_step_back_of_the_clock_gets_its_recovery() {
+    use Step::*;
+
+    let a = (0, 0);
+    let held = [Inhibit(0, true), Level(a, 2), Level(a, 3), Clock(-1), Level(a, 2), Inhibit(0, false)];
+    assert_holds(&[&held[..], &[Wait(1), Crash(Some(a))]].concat());
+}
+
+#[test]
 fn rare_sequences() {
     use Step::*;
 
