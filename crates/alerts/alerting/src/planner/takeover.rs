@@ -42,9 +42,31 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     keys
 }
 
+/// The results that make up for what the previous owner may have sent.
+pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
+    let mut doubts = routed_doubts(state, receivers, now);
+    for (key, entry) in receivers.iter().flat_map(|receiver| state.log.of_receiver(*receiver)) {
+        if has_replaced_catch_up(state, key, entry) {
+            let content = Content { revision: state.revision, ..Content::default() };
+            doubts.push(PlanResult { key: key.clone(), at: now, outcome: Outcome::Uncertain(content) });
+        }
+    }
+    doubts
+}
+
+/// Whether a handler's next event takes back a catch-up that the log lacks. If the receiver refused that event, it would seem
+/// to be up to date.
+fn has_replaced_catch_up(state: &Alerting, key: &GroupKey, entry: &LogEntry) -> bool {
+    let KnownLevel::Level(logged) = entry.has else { return false };
+    let Some(next) = state.queued(key).next() else { return false };
+    !alert_types::waits(&next.handler.kind)
+        && next.event.state.level == logged
+        && next.previous_level != logged
+}
+
 /// Doubts the routed alerts that were due without entering the log, so that they get their recoveries: those that have just
 /// ended, and those that a hold now keeps from being sent again. Also doubts acknowledgements and recoveries that were due.
-pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
+fn routed_doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = &state.tree else { return Vec::new() };
     if receivers.is_empty() {
         return Vec::new();

@@ -185,6 +185,15 @@ fn an_alert_that_was_sent_early_after_a_step_back_of_the_clock_gets_its_recovery
 }
 
 #[test]
+fn a_refused_recovery_is_retried_if_the_previous_owner_may_have_caught_the_receiver_up() {
+    use Step::*;
+
+    let a = (0, 0);
+    let caught_up = [Respond("script", Response::TimeOut), Silence(0, 8), Level(a, 2), Wait(2)];
+    assert_holds(&[&caught_up[..], &[Respond("script", Response::Refuse), Crash(Some(a))]].concat());
+}
+
+#[test]
 fn rare_sequences() {
     use Step::*;
 
