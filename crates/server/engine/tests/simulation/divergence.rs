@@ -181,6 +181,10 @@ fn alerts_continue_from_the_published_events_of_lost_entries() {
         .await;
         lead_all_shards(&first).await;
 
+        // Only new streams can be blocked, so the open ones are broken first.
+        story.cut_off(SURVIVOR);
+        story.cluster.net.heal();
+
         // A member that got both would flush the points together with their events.
         let [with_points, with_events] = VICTIMS;
         story.cluster.net.block_groups(0..=0, [with_points]);
