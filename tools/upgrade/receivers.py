@@ -19,7 +19,7 @@ class Notification:
     incident_key: str
     # Has nothing that depends on the wall clock or on the member that sent it.
     summary: str
-    # Equal in the copies of one delivery, and different in a reminder.
+    # Equal in the copies of one delivery, and different in a reminder unless the protocol has no idempotency key.
     identity: str
 
 
@@ -33,6 +33,9 @@ def from_webhook(body: dict[str, Any], idempotency_key: str) -> Notification:
 
 def from_pagerduty(body: dict[str, Any], _: str) -> Notification:
     status = {"trigger": FIRING, "acknowledge": ACKNOWLEDGED, "resolve": RESOLVED}[body["event_action"]]
+
+    # PagerDuty gets no idempotency key, so copies are recognized by their bodies. Each has the time at which it was planned.
+    body.get("payload", {}).pop("timestamp", None)
     return Notification(body["dedup_key"], f"{status} {body['routing_key']}", json.dumps(body))
 
 
