@@ -49,8 +49,8 @@ pub(crate) struct Observation {
     at: Time,
     /// What held the alert then. An observation from within a hold does not show that the alert has outlasted it.
     hold: Option<Hold>,
-    /// Since then, the source has had to report to other members.
-    is_interrupted: bool,
+    /// The last time since then that the source has had to report to other members.
+    interrupted_at: Option<Time>,
 }
 
 pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
@@ -104,18 +104,18 @@ impl Alerting {
 
             if let Some(alert) = alert.filter(|alert| alert.is_firing()) {
                 let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-                self.observations.insert(key, Observation { at, hold, is_interrupted: false });
+                self.observations.insert(key, Observation { at, hold, interrupted_at: None });
             } else {
                 self.observations.remove(&key);
             }
         }
     }
 
-    /// Notes that points have bypassed this state, so each alert needs another report before it pages. Call this while
-    /// deliveries are paused.
-    pub fn interrupt_observations(&mut self) {
+    /// Notes that points have bypassed this state, so no earlier observation is current. Call this while deliveries are
+    /// paused.
+    pub fn interrupt_observations(&mut self, now: Time) {
         for observation in self.observations.values_mut() {
-            observation.is_interrupted = true;
+            observation.interrupted_at = Some(now);
         }
     }
 
@@ -166,8 +166,9 @@ impl Alerting {
         }
 
         let Some(observation) = self.observation(topic, alert) else { return false };
-        if observation.is_interrupted {
-            return false;
+        let silent_since = observation.interrupted_at.unwrap_or(observation.at);
+        if now.saturating_sub(silent_since) >= UNCONTRADICTED_AFTER {
+            return true;
         }
 
         let was_held = match observation.hold {
@@ -176,8 +177,7 @@ impl Alerting {
             Some(_) => true,
         };
 
-        let is_uncontradicted = now.saturating_sub(observation.at) >= UNCONTRADICTED_AFTER;
-        is_uncontradicted || (is_current(observation.at, now) && !was_held)
+        is_current(observation.at, now) && observation.interrupted_at.is_none() && !was_held
     }
 
     /// `None` with a full view, in which all queued events are sent.

@@ -267,7 +267,7 @@ impl Engine {
 
             if is_resumed {
                 // Loading the catalog has replayed the observations from before the restart.
-                isolated.host.replicated.catalog.write().alerting_mut().interrupt_observations();
+                view::interrupt_observations(&isolated.host);
             }
 
             view::start(&isolated, cluster)?;

@@ -71,9 +71,22 @@ fn an_event_that_is_recorded_after_a_merge_is_repeated_if_it_was_delivered_befor
 fn a_partial_view_needs_another_report_after_an_interruption() {
     let mut story = Story::with_partial_view();
     story.observe("first").until(20).observe("first");
-    story.member.catalog.alerting_mut().interrupt_observations();
+    story.member.catalog.alerting_mut().interrupt_observations(story.now);
     assert_eq!(story.until(80).got, [""; 0]);
     assert_eq!(story.observe("first").until(90).got, ["90 webhook0 +a"]);
+}
+
+#[test]
+fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
+    let mut story = Story::with_partial_view();
+    story.observe("first").until(20);
+    story.member.catalog.alerting_mut().interrupt_observations(story.now);
+
+    for (second, pages) in [(130, 0), (140, 1)] {
+        story.until(second);
+        story.member.catalog.alerting_mut().age_observations(story.now, true);
+        assert_eq!(story.until(second + 5).got.len(), pages, "{second}");
+    }
 }
 
 #[test]

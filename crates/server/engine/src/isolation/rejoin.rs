@@ -87,7 +87,7 @@ impl Engine {
         };
 
         // If the rejoin fails from here on, the isolated engine resumes without the points in between.
-        isolated.host.replicated.catalog.write().alerting_mut().interrupt_observations();
+        super::view::interrupt_observations(&isolated.host);
         self.membership.set_write_target(WriteTarget::Cluster);
 
         tokio::join!(announce(), self.wait_for_events());

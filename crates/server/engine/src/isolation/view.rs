@@ -74,6 +74,12 @@ pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(
     Ok(())
 }
 
+/// Notes that points have bypassed an isolated engine.
+pub(super) fn interrupt_observations(host: &Host) {
+    let now = host.recovery.clock.wall();
+    host.replicated.catalog.write().alerting_mut().interrupt_observations(now);
+}
+
 /// The evidence of the running alert nodes, by task and node.
 pub(super) fn evidence(host: &Host) -> BTreeMap<(Name, Name), Evidence> {
     let mut by_node = BTreeMap::new();
