@@ -3,7 +3,7 @@
 //! Nothing here is stored, and `apply` never depends on it. See [`Alerting::find_downtime`] for how downtime is recognized.
 
 use crate::{Alert, AlertKey, Alerting, Hold};
-use model::{Event, Name, Time};
+use model::{Event, Time};
 
 const MINUTE: Time = 60_000_000_000;
 
@@ -34,9 +34,11 @@ impl Alerting {
     /// Begins the holds. All groups must be planned again.
     pub fn resume_after(&mut self, downtime: Downtime) {
         self.downtime = Some(downtime);
+    }
 
-        // The alerts that a received one inhibits may be reported before its renewal.
-        self.holds.stopping.insert(Name::default(), downtime.ended + RESEND_INTERVAL_MAX);
+    /// By when Prometheus has renewed the alerts that still fire. Those that they inhibit may be reported sooner.
+    pub(crate) fn renewal_deadline(&self) -> Option<Time> {
+        self.downtime.map(|downtime| downtime.ended + RESEND_INTERVAL_MAX)
     }
 
     /// Whether a received alert has passed its end during the downtime, and was not renewed since.

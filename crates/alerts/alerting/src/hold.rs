@@ -5,6 +5,7 @@ mod checks;
 pub(crate) use checks::GroupRecoveries;
 pub use checks::HoldScope;
 
+use crate::Alerting;
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -49,7 +50,7 @@ pub struct Holds {
     /// The inhibitors that have just ended, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
     /// Until when the alerts of tasks that have just stopped still inhibit in the routing tree. Unlike `fading`, it is not
-    /// stored, and `apply` never depends on it. The empty name stands for the received alerts that have lapsed during downtime.
+    /// stored, and `apply` never depends on it.
     pub(crate) stopping: BTreeMap<Name, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,
@@ -86,15 +87,20 @@ impl Holds {
     pub fn note_stop(&mut self, task: &Name, at: Time) {
         self.stopping.insert(task.clone(), at.saturating_add(RELOAD_GRACE));
     }
+}
 
+impl Alerting {
     /// When a hold may end by the clock alone.
-    pub fn end_of(&self, hold: &Hold, now: Time) -> Option<Time> {
+    pub fn end_of_hold(&self, hold: &Hold, now: Time) -> Option<Time> {
         const MINUTE: Time = 60_000_000_000;
         match hold {
-            Hold::Silenced(id) => self.silences.get(id)?.spec.active_until(now),
-            Hold::Inhibited(inhibitor) => self.fading.get(inhibitor).copied().filter(|until| *until > now),
+            Hold::Silenced(id) => self.holds.silences.get(id)?.spec.active_until(now),
+            Hold::Inhibited(inhibitor) => {
+                self.holds.fading.get(inhibitor).copied().filter(|until| *until > now)
+            }
             Hold::InhibitedByRule { .. } => {
-                self.stopping.values().copied().filter(|until| *until > now).min()
+                let grace_ends = self.holds.stopping.values().copied().chain(self.renewal_deadline());
+                grace_ends.filter(|until| *until > now).min()
             }
             Hold::Unreported => Some(now.saturating_add(CONFIRMATION_POLL_INTERVAL)),
             // Time intervals consist of whole minutes.

@@ -414,7 +414,7 @@ fn held_count(plan: &Plan) -> usize {
 
 fn watch_of(state: &Alerting, plan: &Plan, context: Context<'_>) -> Watch {
     let holds = BTreeSet::from_iter(&plan.holds);
-    let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, context.now)).min();
+    let held_until = holds.iter().filter_map(|hold| state.end_of_hold(hold, context.now)).min();
     let timer = if let Action::WaitUntil(due) = plan.action { Some(due) } else { None };
 
     let mut triggers: Vec<Trigger> = holds.into_iter().cloned().map(Trigger::Hold).collect();

@@ -138,10 +138,13 @@ impl Alerting {
     /// task cannot end, so it inhibits only for as long as a reload may take. A lapsed one does for as long as a renewal may.
     pub fn inhibiting_rule(&self, topic: &str, alert: &Alert, now: Time) -> Option<(Hold, &AlertKey)> {
         self.groups.inhibiting(self.tree_of(topic, alert)?, alert, |source| {
-            let is_unconfirmed =
-                self.scripts.is_stopped(&source.task) || self.has_lapsed_in_downtime(source, now);
-            !is_unconfirmed
-                || self.holds.stopping.get(&source.task).is_some_and(|until| is_in_grace(*until, now))
+            if self.scripts.is_stopped(&source.task) {
+                self.holds.stopping.get(&source.task).is_some_and(|until| is_in_grace(*until, now))
+            } else if self.has_lapsed_in_downtime(source, now) {
+                self.renewal_deadline().is_some_and(|until| is_in_grace(until, now))
+            } else {
+                true
+            }
         })
     }
 }
@@ -184,7 +187,7 @@ impl HoldCheck<'_> {
     fn fading_inhibitor(&self) -> Option<Hold> {
         let hold = self.alert.withheld.as_deref()?;
         let Hold::Inhibited(_) = hold else { return None };
-        let until = self.state.holds.end_of(hold, self.now)?;
+        let until = self.state.end_of_hold(hold, self.now)?;
         let is_fading = !self.state.has_version_5 || is_in_grace(until, self.now);
         is_fading.then(|| hold.clone())
     }

@@ -84,7 +84,7 @@ fn show_hold(
             let spec = alerting.holds.silences.get(silence).map(|silence| &silence.spec);
             api_types::Hold {
                 silence: silence.to_string(),
-                until: alerting.holds.end_of(hold, now).map(rfc3339).unwrap_or_default(),
+                until: alerting.end_of_hold(hold, now).map(rfc3339).unwrap_or_default(),
                 author: Some(spec.map(|spec| spec.author.clone())),
                 comment: Some(spec.map(|spec| spec.comment.clone())),
                 ..because("silenced")
