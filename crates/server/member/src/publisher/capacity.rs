@@ -24,7 +24,7 @@ const EVENT_BYTES: usize = 4 << 10;
 const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The interval doubles up to this while a search waits for the next points of some groups.
-const SEARCH_INTERVAL_MAX: Duration = Duration::from_secs(300);
+const SEARCH_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// How long a search for unlisted alerts waits for a busy worker.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -230,7 +230,7 @@ mod tests {
     fn a_search_slows_down_while_it_waits_for_points() {
         let now = Instant::now();
         let mut search = Search::new(SearchScope { revision: 1, shards: vec![0] }, now);
-        for seconds in [0, 5, 10, 20, 40, 80, 160, 300, 300] {
+        for seconds in [0, 5, 10, 20, 30, 30] {
             search.schedule(SearchOutcome::Incomplete, now);
             assert_eq!(search.due, Some(now + Duration::from_secs(seconds)));
         }
