@@ -109,6 +109,9 @@ fn left_alone(run: &mut Run, who: usize, dies: bool) -> Outcome {
     run.wait_for_writes(200)?;
     run.step("the member that is left takes points");
 
+    // The others hold writes for only ten seconds. On a slow machine, theirs would then overtake the backfill.
+    run.set_targets(run.cluster.targets());
+
     if dies {
         run.crash("kill -9 of the last one, which restarts immediately", None, |cluster| {
             cluster.kill9(who)?;
@@ -117,8 +120,11 @@ fn left_alone(run: &mut Run, who: usize, dies: bool) -> Outcome {
     }
 
     run.act("the others return", None, |cluster| others.iter().try_for_each(|index| cluster.launch(*index)))?;
-    run.wait_for_writes(200)?;
-    brought(run, who)
+    run.wait_for_writes(100)?;
+    brought(run, who)?;
+
+    run.set_targets(run.cluster.targets());
+    run.wait_for_writes(100)
 }
 
 /// The status reports what the member has backfilled.

@@ -7,7 +7,7 @@ use super::writers::write_lines;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use test_engine::receivers::{CRITICAL, OK, WARNING, point};
+use test_engine::receivers::{CRITICAL, OK, WARNING, point, silence};
 use test_support::until_async;
 
 /// Waits until the only field at the endpoint `n` of a task has this value.
@@ -87,6 +87,49 @@ fn a_backfill_does_not_reset_a_state_duration() {
         wait_for_value(&scene, "t", 4.0).await;
         scene.story.close().await;
     });
+}
+
+/// Two consecutive points are at the same level. The survivor has the first, and a member that returns gets the second.
+/// Returns the number of the point that the receiver's event comes from.
+async fn point_that_pages(backfill_delay: Duration) -> i64 {
+    let mut scene = Scene::open(3).await;
+    scene.kill_majority().await;
+    simulator::set_offline(3, true);
+    scene.write(3, &["a"], WARNING).await;
+
+    // A rejoin begins with the silences, and waits for one that is being stored.
+    scene
+        .on(3, async move |engine| {
+            let isolated = engine.isolated_engine().expect("an isolation");
+            isolated.disk().1.flushes().set_hung(true);
+            let silenced = isolated.clone();
+            tokio::spawn(async move { silenced.put_silence(silence("other"), None).await });
+            tokio::spawn(async move {
+                tokio::time::sleep(backfill_delay).await;
+                isolated.disk().1.flushes().set_hung(false);
+            });
+        })
+        .await;
+
+    scene.start(1).await;
+    scene.start(2).await;
+    scene.write(1, &["a"], WARNING).await;
+    scene.settle().await;
+    wait_for_value(&scene, "t", 2.0).await;
+
+    let time = scene.story.receivers.accepted("script")[0].time;
+    scene.story.close().await;
+    time / 1_000_000_000 - 1_700_000_000
+}
+
+#[test]
+fn members_that_return_hold_new_writes_for_a_backfill() {
+    super::scene(async || assert_eq!(point_that_pages(Duration::from_secs(6)).await, 1));
+}
+
+#[test]
+fn new_writes_overtake_a_backfill_after_ten_seconds() {
+    super::scene(async || assert_eq!(point_that_pages(Duration::from_secs(16)).await, 2));
 }
 
 async fn recover_on_both_sides([first, second]: [u64; 2]) {

@@ -129,8 +129,14 @@ pub async fn monitor_quorum(member: Arc<Member>) {
 /// Admits writes once other members have backfilled their points, which are older.
 async fn wait_for_backfill(member: Arc<Member>) {
     let begun = Instant::now();
-    while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_backfill().await {
+    while member.awaits_backfill().await {
         tokio::time::sleep(STATUS_POLL_INTERVAL).await;
+        if begun.elapsed() >= BACKFILL_TIMEOUT {
+            tracing::warn!(
+                "accepting writes although a backfill has not ended; its remaining points may be late"
+            );
+            break;
+        }
     }
     member.backfill_done.send_replace(true);
 }
