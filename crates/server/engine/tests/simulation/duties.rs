@@ -210,7 +210,10 @@ fn a_takeover_that_is_proposed_repeatedly_causes_one_correction() {
         // Without the third member, the leader cannot mark the owner as down.
         let third = healthy % 3 + 1;
         scene.story.cut_off(third);
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        until_async("the third member to be marked as down", async || {
+            scene.on(healthy, async move |engine| !engine.catalog().is_available(third)).await
+        })
+        .await;
         scene.kill(sick).await;
         drop(held);
         tokio::time::sleep(Duration::from_secs(8)).await;

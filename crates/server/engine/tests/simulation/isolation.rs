@@ -99,7 +99,17 @@ fn a_restarted_member_that_lags_does_not_doubt_the_events_of_its_backfill() {
         scene.story.isolate(member).await;
         simulator::set_offline(member, true);
         scene.write(member, &HOSTS, CRITICAL).await;
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        scene
+            .on(member, async |engine| {
+                let isolated = engine.isolated_engine().expect("an isolation");
+                until("the queued notifications", || {
+                    let catalog = isolated.catalog();
+                    catalog.deliveries().filter(|delivery| delivery.topic.starts_with("main:")).count()
+                        == HOSTS.len()
+                })
+                .await;
+            })
+            .await;
         scene.kill(member).await;
 
         // The slow receiver keeps the deliveries unrecorded until after the rejoin.
