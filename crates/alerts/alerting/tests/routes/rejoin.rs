@@ -27,6 +27,10 @@ impl Story {
             event.previous_level = Ok;
         });
         self.member.apply(&command).unwrap();
+        self.age_observations()
+    }
+
+    fn age_observations(&mut self) -> &mut Story {
         self.member.catalog.alerting_mut().age_observations(self.now, true);
         self.member.inputs.append(self.member.catalog.take_plan_inputs());
         self.owner.plan(&mut self.member, self.now);
@@ -82,11 +86,8 @@ fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
     story.observe("first").until(20);
     story.member.catalog.alerting_mut().interrupt_observations(story.now);
 
-    for (second, pages) in [(130, 0), (140, 1)] {
-        story.until(second);
-        story.member.catalog.alerting_mut().age_observations(story.now, true);
-        assert_eq!(story.until(second + 5).got.len(), pages, "{second}");
-    }
+    assert_eq!(story.until(130).age_observations().until(140).got, [""; 0]);
+    assert_eq!(story.age_observations().until(150).got, ["150 webhook0 +a"]);
 }
 
 #[test]
