@@ -24,7 +24,11 @@ impl Alerting {
 fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
     let long_ago = 0..context.now - OVERDUE_AFTER;
     let plan = plan(state, key, context);
-    if !plan.page_due_since().is_some_and(|due| long_ago.contains(&due)) {
+    let Some(due) = plan.page_due_since().filter(|due| long_ago.contains(due)) else { return false };
+
+    // After a step back of the clock, timers count as long past. No page was really due before its alerts began.
+    let alerts = underlying_alerts(state, key, context);
+    if alerts.iter().all(|alert| due < alert.phase.first_since) {
         return false;
     }
 
@@ -39,7 +43,7 @@ fn is_overdue(state: &Alerting, key: &GroupKey, context: Context<'_>) -> bool {
         return false;
     }
 
-    underlying_alerts(state, key, context).into_iter().all(|alert| {
+    alerts.into_iter().all(|alert| {
         let labels = state.labels(&alert.source.topic, alert);
         state.holds.silences.last_covered(&labels, context.now).is_none_or(|end| long_ago.contains(&end))
     })

@@ -100,6 +100,16 @@ fn a_start_with_the_clock_ahead_holds_nothing_after_the_correction() {
 }
 
 #[test]
+fn a_restart_after_a_step_back_of_the_clock_holds_nothing() {
+    let mut story = Story::routed(json!({}));
+    story.until(2000).level("a", Critical).until(2100).got.clear();
+    correct_clock(&mut story, 1800);
+
+    resume(story.level("b", Critical), 1800);
+    assert_eq!(story.until(1900).got, ["1810 webhook0 +a +b"]);
+}
+
+#[test]
 fn a_small_correction_of_the_clock_releases_nothing() {
     let mut story = resumed_at(36_000);
     correct_clock(&mut story, 35_970);
