@@ -86,8 +86,8 @@ fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
     story.observe("first").until(20);
     story.member.catalog.alerting_mut().interrupt_observations(story.now);
 
-    assert_eq!(story.until(130).age_observations().until(140).got, [""; 0]);
-    assert_eq!(story.age_observations().until(150).got, ["150 webhook0 +a"]);
+    assert_eq!(story.until(120).age_observations().until(130).got, [""; 0]);
+    assert_eq!(story.age_observations().until(140).got, ["140 webhook0 +a"]);
 }
 
 #[test]
