@@ -2,8 +2,7 @@
 //! shard lost the entry that caused one. The shards give them to the nodes.
 
 use crate::record::Origin;
-use crate::{Alert, Alerting};
-use alert_types::EventKey;
+use crate::{Alert, AlertKey, Alerting};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +22,31 @@ pub struct Reset {
     index: u64,
 }
 
-pub type Resets = BTreeMap<EventKey, Reset>;
+pub type Resets = BTreeMap<AlertKey, Reset>;
+
+/// The key of a reset that applies to every task with this alert ID. Before cluster version 5, all resets do.
+pub fn for_all_tasks(topic: &Name, id: &Name) -> AlertKey {
+    AlertKey { topic: topic.clone(), id: id.clone(), task: Name::default() }
+}
+
+/// The resets in a topic that apply to a task, or all of them if its name is empty.
+pub fn of_task<'a>(
+    resets: &'a Resets,
+    topic: &'a str,
+    task: &'a str,
+) -> impl Iterator<Item = (&'a AlertKey, &'a Reset)> {
+    let from_topic = resets.range(for_all_tasks(&topic.into(), &Name::default())..);
+    from_topic.take_while(move |(key, _)| *key.topic == *topic).filter(move |(key, _)| applies_to(key, task))
+}
+
+fn applies_to(key: &AlertKey, task: &str) -> bool {
+    key.task.is_empty() || task.is_empty() || *key.task == *task
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct PendingResets {
     resets: Arc<Resets>,
-    pub changed: BTreeSet<EventKey>,
+    pub changed: BTreeSet<AlertKey>,
 }
 
 impl Reset {
@@ -50,25 +68,38 @@ fn is_from_node(alert: &Alert) -> bool {
 }
 
 impl Alerting {
+    /// The record that a reset was made from.
+    pub fn alert_of_reset(&self, key: &AlertKey) -> Option<&Alert> {
+        if key.task.is_empty() { self.topics.latest(&key.topic, &key.id) } else { self.topics.by_key(key) }
+    }
+
+    pub(crate) fn put_reset(&mut self, key: AlertKey, reset: Reset) {
+        // Any other task may have continued the alert of a stopped one.
+        let is_for_one_task = self.has_version_5 && !self.scripts.is_stopped(&key.task);
+        let key = if is_for_one_task { key } else { for_all_tasks(&key.topic, &key.id) };
+        self.resets.put(key, reset);
+    }
+
     /// [Repeats](Reset::repeats) the last events of the alerts whose levels have changed since a time of the cluster's clock.
     /// Records do not name their shards, so this includes events that the nodes still have and will ignore.
     pub fn reset_changed_since(&mut self, since: Time) {
         let mut changed = Vec::new();
         for (topic, _) in self.topics.iter() {
             for id in self.topics.ids(topic) {
-                let Some(alert) = self.topics.latest(topic, &id) else { continue };
-                if alert.phase.since >= since && is_from_node(alert) {
-                    changed.push(((topic.clone(), id), alert));
+                for alert in self.topics.with_id(topic, &id) {
+                    if alert.phase.since >= since && is_from_node(alert) {
+                        changed.push((AlertKey::new(topic, &id, alert), alert));
+                    }
                 }
             }
         }
 
         // Pending resets are newer than these events, and must not be replaced.
-        changed.retain(|(key, _)| !self.resets.all().contains_key(key));
+        changed.retain(|(key, _)| self.resets.get(key).is_none());
         changed.sort_by_key(|(key, alert)| (alert.phase.since, key.clone()));
 
-        for ((topic, id), alert) in changed.into_iter().rev().take(RESETS_MAX / 2) {
-            self.resets.put(&topic, &id, Reset::to(Some(&*alert.state), alert.state.time, self.revision));
+        for (key, alert) in changed.into_iter().rev().take(RESETS_MAX / 2) {
+            self.resets.put(key, Reset::to(Some(&*alert.state), alert.state.time, self.revision));
         }
     }
 }
@@ -79,29 +110,61 @@ impl PendingResets {
         &self.resets
     }
 
-    pub fn put(&mut self, topic: &Name, id: &Name, reset: Reset) {
-        Arc::make_mut(&mut self.resets).insert((topic.clone(), id.clone()), reset);
-        self.changed.insert((topic.clone(), id.clone()));
+    /// The reset that applies to an alert.
+    pub fn get(&self, alert: &AlertKey) -> Option<&Reset> {
+        self.find(alert).map(|(_, reset)| reset)
+    }
+
+    fn find(&self, alert: &AlertKey) -> Option<(&AlertKey, &Reset)> {
+        let from_id = self.resets.range(for_all_tasks(&alert.topic, &alert.id)..);
+        let mut with_id = from_id.take_while(|(key, _)| key.topic == alert.topic && key.id == alert.id);
+        with_id.find(|(key, _)| applies_to(key, &alert.task))
+    }
+
+    pub fn put(&mut self, key: AlertKey, reset: Reset) {
+        self.take(&key);
+        self.changed.insert(key.clone());
+        Arc::make_mut(&mut self.resets).insert(key, reset);
+
         if self.resets.len() > RESETS_MAX {
             let mut by_age: Vec<_> =
                 self.resets.iter().map(|(key, reset)| (reset.index, key.clone())).collect();
             by_age.sort_unstable();
-            for (_, (topic, id)) in by_age.into_iter().take(RESETS_MAX / 10) {
-                self.take(&topic, &id);
+            for (_, key) in by_age.into_iter().take(RESETS_MAX / 10) {
+                self.take(&key);
             }
         }
     }
 
-    pub fn take(&mut self, topic: &Name, id: &Name) -> Option<Reset> {
-        let key = (topic.clone(), id.clone());
-        self.resets.get(&key)?;
-        self.changed.insert((topic.clone(), id.clone()));
-        Arc::make_mut(&mut self.resets).remove(&key)
+    /// Removes the resets that apply to an alert, and returns the last one.
+    pub fn take(&mut self, alert: &AlertKey) -> Option<Reset> {
+        let mut taken = None;
+        while let Some(key) = self.find(alert).map(|(key, _)| key.clone()) {
+            taken = Arc::make_mut(&mut self.resets).remove(&key);
+            self.changed.insert(key);
+        }
+        taken
     }
 
-    /// The ids of a topic's alerts that have a reset.
-    pub fn of_topic(&self, topic: &Name) -> Vec<Name> {
-        let from = self.resets.range((topic.clone(), Name::from(""))..);
-        from.take_while(|((name, _), _)| name == topic).map(|((_, id), _)| id.clone()).collect()
+    /// Removes the resets that [`of_task`] lists.
+    pub fn clear(&mut self, topic: &str, task: &str) {
+        let keys: Vec<AlertKey> = of_task(&self.resets, topic, task).map(|(key, _)| key.clone()).collect();
+        for key in keys {
+            self.take(&key);
+        }
+    }
+
+    pub fn rename_topic(&mut self, from: &Name, to: &Name) {
+        for (key, reset) in of_task(&self.resets.clone(), from, "") {
+            self.take(key);
+            self.put(AlertKey { topic: to.clone(), ..key.clone() }, *reset);
+        }
+    }
+
+    pub(crate) fn rename_task(&mut self, from: &Name, to: &Name) {
+        for (key, reset) in self.resets.clone().iter().filter(|(key, _)| key.task == *from) {
+            self.take(key);
+            self.put(AlertKey { task: to.clone(), ..key.clone() }, *reset);
+        }
     }
 }

@@ -5,6 +5,7 @@ mod edits;
 mod levels;
 mod pagers;
 mod rejoin;
+mod resets;
 mod summaries;
 mod takeover;
 mod trial;

@@ -75,7 +75,7 @@ pub async fn groups(server: &Server, request: &PageRequest, task: &Task) -> Opti
 /// A node learns that a user has resolved its alert only with the group's next point.
 fn end_resolved(alerting: &Alerting, task: &Task, summary: &mut TaskSummary) {
     let resets = alerting.resets.all().iter().filter(|(_, reset)| reset.level == Level::Ok);
-    let alerts = resets.filter_map(|((topic, id), _)| alerting.topics.latest(topic, id));
+    let alerts = resets.filter_map(|(key, _)| alerting.alert_of_reset(key));
     let own = alerts.filter(|alert| alert.source.task == task.id && !alert.is_firing());
     let resolved: HashSet<(&str, &str)> = own.map(|alert| (&*alert.source.node, &*alert.group)).collect();
     for entry in summary.groups.iter_mut().filter(|entry| matches!(entry.state, summaries::State::Firing(_)))

@@ -93,7 +93,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::LogEntry(..) => value::<alerting::log::LogEntry>,
         Key::TaskState(_) => value::<alerting::scripts::TaskState>,
         Key::Unconfirmed(..) => value::<alerting::rejoin::UnconfirmedAlert>,
-        Key::Reset(..) => value::<crate::resets::Reset>,
+        Key::Reset(..) | Key::TaskReset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Terms(_) => value::<crate::terms::TermStarts>,

@@ -128,6 +128,8 @@ pub enum Key {
     Terms(u32),
     /// The limits of alerts, and the sources that have exceeded them. From cluster version 5 on.
     Capacity,
+    /// A [`Key::Reset`] for one task: topic, alert ID, task. From cluster version 5 on.
+    TaskReset(Name, Name, Name),
 }
 
 impl Key {
@@ -185,6 +187,7 @@ impl Key {
             Key::Locality => out.push(b'@'),
             Key::Terms(shard) => put_shard(&mut out, b'^', *shard),
             Key::Trial => out.push(b'!'),
+            Key::TaskReset(topic, id, task) => put(&mut out, b'&', &[topic, id, task]),
             Key::Capacity => out.push(b'%'),
             Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
@@ -315,6 +318,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'D' => Key::Stalled,
         b'@' => Key::Locality,
         b'!' => Key::Trial,
+        b'&' => Key::TaskReset(text(&mut rest)?, text(&mut rest)?, text(&mut rest)?),
         b'%' => Key::Capacity,
         b'#' => Key::History(u64::from_be_bytes(take(&mut rest)?)),
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
@@ -417,6 +421,7 @@ mod tests {
             Key::Locality,
             Key::Trial,
             Key::Capacity,
+            Key::TaskReset("t".into(), "e".into(), "k".into()),
             Key::Ahead(7),
             Key::Terms(7),
             Key::Routes,

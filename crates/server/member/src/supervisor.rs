@@ -112,12 +112,11 @@ fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<RestoredLevels
     for alert in &task.alerts {
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
-        let of_topic =
-            resets.range((topic.into(), "".into())..).take_while(|((name, _id), _reset)| **name == *topic);
-        for ((_, id), reset) in of_topic {
+        for (key, reset) in alerting::resets::of_task(resets, topic, &task.id) {
+            let id = &key.id;
             let found = found.get_or_insert_default();
             let catalog = host.catalog();
-            let latest = catalog.alerting().topics.latest(topic, id);
+            let latest = catalog.alerting().alert_of_reset(key);
             if let Some(repeated) = latest.filter(|latest| reset.repeats(latest)) {
                 if *repeated.source.task == *task.id && *repeated.source.node == *alert.node {
                     found.add_published(&alert.node, &repeated.group, &repeated.state);

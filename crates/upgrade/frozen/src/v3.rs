@@ -51,7 +51,7 @@ use alerting::marks::Marks;
 use alerting::outbox::{DroppedDelivery as Dropped, NewDelivery as New, Outbox, OutboxLimits};
 use alerting::received::{Deadlines, RECEIVED, event as received_event};
 use alerting::rejoin::BUILT_IN;
-use alerting::resets::{PendingResets, Reset};
+use alerting::resets::{PendingResets, Reset, for_all_tasks};
 use alerting::scripts::Renames;
 use alerting::subscription::compile_routes;
 use alerting::{Disposition as Reason, Error, Order, Verdict, resolved_state};

@@ -164,7 +164,7 @@ impl Alerting {
             .cloned()
             .partition(|topic| self.topics.get(topic).is_some_and(Topic::is_open));
 
-        let last_event_time = |topic: &Name| match self.resets.all().get(&(topic.clone(), id.clone())) {
+        let last_event_time = |topic: &Name| match self.resets.get(&AlertKey::new(topic, &id, alert)) {
             Some(reset) => reset.after,
             None => self.topics.alert(topic, &id, task).unwrap_or(alert).state.time,
         };
@@ -181,7 +181,7 @@ impl Alerting {
 
         let mut published = self.publish_own(event, context, |ended| ended.origin = origin);
         for (topic, reset) in open.iter().zip(resets) {
-            self.resets.put(topic, &id, reset);
+            self.put_reset(AlertKey::new(topic, &id, alert), reset);
         }
         for topic in closed.iter() {
             self.close_topic(topic);

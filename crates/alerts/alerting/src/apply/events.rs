@@ -9,7 +9,7 @@ use crate::outbox::NewDelivery;
 use crate::received::RECEIVED;
 use crate::record::{self, Origin};
 use crate::rejoin::MemberMode;
-use crate::{Alert, Alerting, HoldScope, Order};
+use crate::{Alert, AlertKey, Alerting, HoldScope, Order};
 use alert_types::{DeliveryId, Handler, HandlerSpec, InhibitorSource, NO_SHARD, Role};
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
@@ -207,7 +207,7 @@ impl Alerting {
                 self.collect(&topic, 1);
             }
 
-            self.resets.take(&topic, &id);
+            self.resets.take(&AlertKey { topic: topic.clone(), id: id.clone(), task: event.task.clone() });
             decisions.push(self.update_topic(publication, topic, &id));
         }
         decisions

@@ -6,8 +6,8 @@ use crate::log::{GroupKey, KnownLevel, LastDelivery, ListedAlert, LogEntry, dige
 use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Comparison, Report};
-use crate::resets::Reset;
-use crate::{Alert, Alerting, Hold, HoldScope};
+use crate::resets::{Reset, for_all_tasks};
+use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::{Delivery, EventKey, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
@@ -222,10 +222,11 @@ impl Alerting {
 
     /// Has an alert node continue from a state that is about to be adopted.
     fn reset_node(&mut self, topic: &Name, id: &Name, adopted: &Alert) {
-        let pending = self.resets.take(topic, id).map(|reset| reset.after);
-        let firing = self.topics.alert(topic, id, &adopted.source.task).filter(|ours| ours.is_firing());
+        let key = AlertKey::new(topic, id, adopted);
+        let pending = self.resets.get(&key).map(|reset| reset.after);
+        let firing = self.topics.by_key(&key).filter(|ours| ours.is_firing());
         let after = pending.or(firing.map(|ours| ours.state.time)).unwrap_or(Time::MIN);
-        self.resets.put(topic, id, Reset::to(Some(&adopted.state), after, self.revision));
+        self.put_reset(key, Reset::to(Some(&adopted.state), after, self.revision));
     }
 
     /// Sets a state that the topic's handlers have yet to catch up with.
@@ -387,7 +388,8 @@ impl Alerting {
             if let Some((_, time)) =
                 unconfirmed.ignored.filter(|(ignored, _)| level.max(*ignored) != Level::Ok)
             {
-                self.resets.put(topic, id, Reset::to(latest.map(|alert| &*alert.state), time, self.revision));
+                let reset = Reset::to(latest.map(|alert| &*alert.state), time, self.revision);
+                self.resets.put(for_all_tasks(topic, id), reset);
             }
 
             for handler in self.topics.handlers(topic).to_vec() {

@@ -45,9 +45,7 @@ impl Alerting {
                     self.open_topic(&topic, handlers);
                     // Nodes that begin without state take their levels from the topics.
                     if is_from_scratch {
-                        for id in self.resets.of_topic(&topic) {
-                            self.resets.take(&topic, &id);
-                        }
+                        self.resets.clear(&topic, &task);
                     }
                 }
 
@@ -147,6 +145,7 @@ impl Alerting {
             });
         }
 
+        self.resets.rename_task(from, to);
         self.set_task_state(from, TaskState::Deleted);
         self.set_task_state(to, TaskState::Stopped);
     }
@@ -239,11 +238,7 @@ impl Alerting {
             }
         }
 
-        for id in self.resets.of_topic(from) {
-            if let Some(reset) = self.resets.take(from, &id) {
-                self.resets.put(to, &id, reset);
-            }
-        }
+        self.resets.rename_topic(from, to);
         self.remove_topic(from);
     }
 

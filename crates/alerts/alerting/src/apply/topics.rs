@@ -147,9 +147,7 @@ impl Alerting {
         for id in self.topics.ids(name) {
             self.forget(name, &id);
         }
-        for id in self.resets.of_topic(name) {
-            self.resets.take(name, &id);
-        }
+        self.resets.clear(name, "");
 
         self.outbox.forget_counts(name);
         let mut handlers = self.topics.handlers(name).to_vec();

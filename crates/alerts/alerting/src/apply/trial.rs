@@ -3,7 +3,7 @@
 use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId, fingerprint};
 use crate::plan::group::listed;
 use crate::record::Origin;
-use crate::resets::Reset;
+use crate::resets::{Reset, for_all_tasks};
 use crate::subscription::DeliveryMode;
 use crate::{Alert, AlertKey, Alerting};
 use alert_types::{DeliveryId, EventKey, Role};
@@ -123,8 +123,7 @@ impl Alerting {
 
         if is_open {
             self.resets.put(
-                topic,
-                &state.id.as_str().into(),
+                for_all_tasks(topic, &state.id.as_str().into()),
                 Reset::to(Some(&state), last_event, self.revision),
             );
         } else {

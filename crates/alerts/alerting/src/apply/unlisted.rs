@@ -4,7 +4,7 @@ use super::admission::{Step, refusal};
 use crate::capacity::Account;
 use crate::received::{self, RECEIVED};
 use crate::record::Origin;
-use crate::{Alert, Alerting, HoldScope};
+use crate::{Alert, AlertKey, Alerting, HoldScope};
 use alert_types::Role;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;
@@ -44,8 +44,13 @@ impl Alerting {
         self.clock = now;
         for event in events {
             let is_outdated_in = |topic: &Name| {
+                let key = AlertKey {
+                    topic: topic.clone(),
+                    id: event.state.id.as_str().into(),
+                    task: event.task.clone(),
+                };
                 self.scripts.renames.present_name(topic, revision) != *topic
-                    || self.resets.all().contains_key(&(topic.clone(), event.state.id.as_str().into()))
+                    || self.resets.get(&key).is_some()
             };
             let is_current = self.is_unchanged_since(&Account::Task(event.task.clone()), revision)
                 && !self.scripts.is_stopped(&event.task)

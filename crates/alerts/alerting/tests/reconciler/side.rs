@@ -39,8 +39,9 @@ impl Side {
     /// The level of the node, after any reset.
     pub fn node_level(&mut self, host: &'static str) -> Level {
         let (level, last, begun) = self.node.entry(host).or_insert((Level::Ok, Time::MIN, 0));
-        let reset =
-            self.topic.clone().and_then(|topic| self.member.catalog.resets().get(&(topic, host.into())));
+        let key =
+            self.topic.clone().map(|topic| alerting::AlertKey { topic, id: host.into(), task: "t".into() });
+        let reset = key.and_then(|key| self.member.catalog.alerting().resets.get(&key));
         if let Some(reset) = reset.filter(|reset| reset.after == *last) {
             (*level, *last, *begun) =
                 (reset.level, if reset.level == Level::Ok { Time::MIN } else { *last }, reset.begun);

@@ -9,8 +9,9 @@ use alert_types::{InhibitorSource, SilenceSpec};
 use alerting::capacity::Capacity;
 use alerting::log::GroupKey;
 use alerting::outbox::Row;
+use alerting::resets::for_all_tasks;
 use alerting::subscription::{Tree, compile_routes};
-use alerting::{Alerting, TopicDefinition};
+use alerting::{AlertKey, Alerting, TopicDefinition};
 use model::Name;
 use std::mem::take;
 use std::sync::Arc;
@@ -26,6 +27,10 @@ fn of_source(InhibitorSource { task, node, group }: InhibitorSource) -> Key {
 
 fn of_group(GroupKey { receiver, group }: GroupKey) -> Key {
     Key::LogEntry(receiver, group)
+}
+
+fn of_reset(AlertKey { topic, id, task }: AlertKey) -> Key {
+    if task.is_empty() { Key::Reset(topic, id) } else { Key::TaskReset(topic, id, task) }
 }
 
 fn pair(key: fn(Name, Name) -> Key) -> impl Fn((Name, Name)) -> Key {
@@ -53,7 +58,7 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     keys.extend(outbox.closed.take_changed().map(pair(Key::WindowClosed)));
     keys.extend(outbox.variants.take_changed().map(Key::Variant));
     keys.extend(marks.taken.take_changed().map(Key::Taken).chain(marks.ahead.take_changed().map(Key::Ahead)));
-    keys.extend(take(&mut resets.changed).into_iter().map(pair(Key::Reset)));
+    keys.extend(take(&mut resets.changed).into_iter().map(of_reset));
     keys.extend(deadlines.take_changed().map(Key::Deadline));
     keys.extend(scripts.tasks.take_changed().map(Key::TaskState));
     keys.extend(take(&mut scripts.renames.has_changed).then_some(Key::Renamed));
@@ -91,7 +96,7 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     keys.extend(
         marks.taken.keys().copied().map(Key::Taken).chain(marks.ahead.keys().copied().map(Key::Ahead)),
     );
-    keys.extend(resets.all().keys().cloned().map(pair(Key::Reset)));
+    keys.extend(resets.all().keys().cloned().map(of_reset));
     keys.extend(deadlines.ids().cloned().map(Key::Deadline));
     keys.extend(scripts.tasks.keys().cloned().map(Key::TaskState));
     keys.extend(rejoins.unconfirmed.keys().cloned().map(pair(Key::Unconfirmed)));
@@ -143,7 +148,8 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
         Key::WindowClosed(topic, handler) => outbox.closed.get(&(topic, handler)).map(codec::encode),
         Key::Taken(shard) => marks.taken.get(&shard).map(codec::encode),
         Key::Ahead(shard) => marks.ahead.get(&shard).map(codec::encode),
-        Key::Reset(topic, id) => resets.all().get(&(topic, id)).map(codec::encode),
+        Key::Reset(topic, id) => resets.all().get(&for_all_tasks(&topic, &id)).map(codec::encode),
+        Key::TaskReset(topic, id, task) => resets.all().get(&AlertKey { topic, id, task }).map(codec::encode),
         Key::Deadline(id) => deadlines.get(&id).as_ref().map(codec::encode),
         Key::TaskState(task) => scripts.tasks.get(&task).map(codec::encode),
         Key::Renamed => filled(&scripts.renames.all),
@@ -216,7 +222,12 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
         }
         Key::Taken(shard) => _ = marks.taken.insert(shard, decode("an identity", value)?),
         Key::Ahead(shard) => _ = marks.ahead.insert(shard, decode("the identities of tasks", value)?),
-        Key::Reset(topic, id) => resets.put(&topic, &id, decode("a reset of an alert", value)?),
+        Key::Reset(topic, id) => {
+            resets.put(for_all_tasks(&topic, &id), decode("a reset of an alert", value)?)
+        }
+        Key::TaskReset(topic, id, task) => {
+            resets.put(AlertKey { topic, id, task }, decode("a reset of an alert", value)?)
+        }
         Key::Deadline(id) => deadlines.set(&id, Some(decode("the end of a received alert", value)?)),
         Key::TaskState(task) => _ = scripts.tasks.insert(task, decode("the state of a task", value)?),
         Key::Renamed => scripts.renames.all = decode("renamed topics", value)?,

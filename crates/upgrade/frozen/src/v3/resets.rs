@@ -7,7 +7,7 @@ impl Machine<'_> {
     /// Has the node, whose last event has the time `after`, continue from the state in the topic.
     pub(crate) fn reset_node(&mut self, topic: &Name, id: &Name, after: Time) {
         let state = self.topics.get(topic).and_then(|topic| topic.event(id));
-        self.resets.put(topic, id, Reset::to(state, after, self.applied));
+        self.resets.put(for_all_tasks(topic, id), Reset::to(state, after, self.applied));
     }
 
     /// Resets the node of an alert whose last event the topic has ignored, once all backfilled points are processed.

@@ -36,7 +36,7 @@ impl Machine<'_> {
             let others = stopped.iter().chain(self.node_topics(&event));
             let firing = |name: &Name| {
                 let state = self.topics.get(name)?.event(&id).filter(|state| state.level != Level::Ok)?;
-                let reset = self.resets.all().get(&(name.clone(), id.clone()));
+                let reset = self.resets.get(&for_all_tasks(name, &id));
                 Some((name.clone(), reset.map_or(state.time, |reset| reset.after), state.begun()))
             };
             let others = others.filter_map(firing).filter(|(.., begun)| *begun == event.state.begun());

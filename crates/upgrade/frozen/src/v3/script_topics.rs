@@ -110,9 +110,7 @@ impl Machine<'_> {
                 self.topics.unsettled.put(new, &id, unsettled);
             }
         }
-        for id in self.resets.of_topic(name) {
-            self.resets.take(name, &id).inspect(|reset| self.resets.put(new, &id, *reset));
-        }
+        self.resets.rename_topic(name, new);
         self.mark_topic(new);
     }
 

@@ -23,8 +23,8 @@ impl Machine<'_> {
                 self.renumber(&renumbered.unwrap_or_else(|| self.successors(&task, &topics)));
                 for (topic, handlers) in topics {
                     self.open_topic(&topic, handlers);
-                    for alert in self.resets.of_topic(&topic).into_iter().filter(|_| is_from_scratch) {
-                        self.resets.take(&topic, &alert);
+                    if is_from_scratch {
+                        self.resets.clear(&topic, "");
                     }
                 }
             }
