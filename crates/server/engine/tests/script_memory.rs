@@ -113,13 +113,9 @@ async fn many_checks_do_not_hold_up_a_definition() {
             let engine = member.engine.clone();
             let done = done.clone();
             tokio::spawn(async move {
-                match engine.check_task(task(&doubling(17)), &BTreeMap::new()).await {
-                    Ok(_) => {
-                        done.fetch_add(1, Relaxed);
-                    }
-                    // On a slow machine, the last checks time out in the queue.
-                    Err(error) => assert!(matches!(error, TaskError::Unavailable(_)), "{error}"),
-                }
+                let checked = engine.check_task(task(&doubling(17)), &BTreeMap::new()).await;
+                done.fetch_add(1, Relaxed);
+                checked
             })
         })
         .collect();
@@ -130,7 +126,9 @@ async fn many_checks_do_not_hold_up_a_definition() {
     assert!(done < CHECKS / 2, "the definition waited for {done} checks");
 
     for check in checks {
-        check.await.expect("no panic");
+        // On a slow machine, the last checks time out in the queue.
+        let checked = check.await.expect("no panic");
+        assert!(matches!(checked, Ok(_) | Err(TaskError::Unavailable(_))), "{checked:?}");
     }
     member.stop().await;
 }
