@@ -29,18 +29,18 @@ pub fn for_all_tasks(topic: &Name, id: &Name) -> AlertKey {
     AlertKey { topic: topic.clone(), id: id.clone(), task: Name::default() }
 }
 
-/// The resets in a topic that apply to a task, or all of them if its name is empty.
+fn of_topic<'a>(resets: &'a Resets, topic: &'a str) -> impl Iterator<Item = (&'a AlertKey, &'a Reset)> {
+    let from_topic = resets.range(for_all_tasks(&topic.into(), &Name::default())..);
+    from_topic.take_while(move |(key, _)| *key.topic == *topic)
+}
+
+/// The resets in a topic that apply to a task. An ID can have two: one [`for_all_tasks`], followed by the task's own.
 pub fn of_task<'a>(
     resets: &'a Resets,
     topic: &'a str,
     task: &'a str,
 ) -> impl Iterator<Item = (&'a AlertKey, &'a Reset)> {
-    let from_topic = resets.range(for_all_tasks(&topic.into(), &Name::default())..);
-    from_topic.take_while(move |(key, _)| *key.topic == *topic).filter(move |(key, _)| applies_to(key, task))
-}
-
-fn applies_to(key: &AlertKey, task: &str) -> bool {
-    key.task.is_empty() || task.is_empty() || *key.task == *task
+    of_topic(resets, topic).filter(move |(key, _)| key.task.is_empty() || *key.task == *task)
 }
 
 #[derive(Clone, Debug, Default)]
@@ -71,6 +71,15 @@ impl Alerting {
     /// The record that a reset was made from.
     pub fn alert_of_reset(&self, key: &AlertKey) -> Option<&Alert> {
         if key.task.is_empty() { self.topics.latest(&key.topic, &key.id) } else { self.topics.by_key(key) }
+    }
+
+    /// When an alert's node had its last event. A pending reset knows that better than the record, which it has replaced.
+    pub(crate) fn last_event_time(&self, key: &AlertKey, firing: &Alert) -> Time {
+        let Some(pending) = self.resets.get(key) else { return firing.state.time };
+
+        // This alert is firing, so a reset to OK stems from another task's alert with its ID.
+        let is_of_another_task = self.has_version_5 && pending.level == Level::Ok;
+        if is_of_another_task { firing.state.time } else { pending.after }
     }
 
     pub(crate) fn put_reset(&mut self, key: AlertKey, reset: Reset) {
@@ -110,19 +119,12 @@ impl PendingResets {
         &self.resets
     }
 
-    /// The reset that applies to an alert.
+    /// The reset of an alert's task, or else the one for all tasks.
     pub fn get(&self, alert: &AlertKey) -> Option<&Reset> {
-        self.find(alert).map(|(_, reset)| reset)
-    }
-
-    fn find(&self, alert: &AlertKey) -> Option<(&AlertKey, &Reset)> {
-        let from_id = self.resets.range(for_all_tasks(&alert.topic, &alert.id)..);
-        let mut with_id = from_id.take_while(|(key, _)| key.topic == alert.topic && key.id == alert.id);
-        with_id.find(|(key, _)| applies_to(key, &alert.task))
+        self.resets.get(alert).or_else(|| self.resets.get(&for_all_tasks(&alert.topic, &alert.id)))
     }
 
     pub fn put(&mut self, key: AlertKey, reset: Reset) {
-        self.take(&key);
         self.changed.insert(key.clone());
         Arc::make_mut(&mut self.resets).insert(key, reset);
 
@@ -131,39 +133,52 @@ impl PendingResets {
                 self.resets.iter().map(|(key, reset)| (reset.index, key.clone())).collect();
             by_age.sort_unstable();
             for (_, key) in by_age.into_iter().take(RESETS_MAX / 10) {
-                self.take(&key);
+                self.remove(&key);
             }
         }
     }
 
-    /// Removes the resets that apply to an alert, and returns the last one.
-    pub fn take(&mut self, alert: &AlertKey) -> Option<Reset> {
-        let mut taken = None;
-        while let Some(key) = self.find(alert).map(|(key, _)| key.clone()) {
-            taken = Arc::make_mut(&mut self.resets).remove(&key);
-            self.changed.insert(key);
+    fn remove(&mut self, key: &AlertKey) {
+        // `make_mut` changes the pointer, which makes the shards log all resets again.
+        if self.resets.contains_key(key) {
+            Arc::make_mut(&mut self.resets).remove(key);
+            self.changed.insert(key.clone());
         }
-        taken
+    }
+
+    /// Removes the resets that apply to an alert.
+    pub fn clear_alert(&mut self, alert: &AlertKey) {
+        if !self.resets.is_empty() {
+            self.remove(alert);
+            self.remove(&for_all_tasks(&alert.topic, &alert.id));
+        }
     }
 
     /// Removes the resets that [`of_task`] lists.
-    pub fn clear(&mut self, topic: &str, task: &str) {
+    pub(crate) fn clear_task(&mut self, topic: &str, task: &str) {
         let keys: Vec<AlertKey> = of_task(&self.resets, topic, task).map(|(key, _)| key.clone()).collect();
         for key in keys {
-            self.take(&key);
+            self.remove(&key);
+        }
+    }
+
+    pub fn clear_topic(&mut self, topic: &str) {
+        let keys: Vec<AlertKey> = of_topic(&self.resets, topic).map(|(key, _)| key.clone()).collect();
+        for key in keys {
+            self.remove(&key);
         }
     }
 
     pub fn rename_topic(&mut self, from: &Name, to: &Name) {
-        for (key, reset) in of_task(&self.resets.clone(), from, "") {
-            self.take(key);
+        for (key, reset) in of_topic(&self.resets.clone(), from) {
+            self.remove(key);
             self.put(AlertKey { topic: to.clone(), ..key.clone() }, *reset);
         }
     }
 
     pub(crate) fn rename_task(&mut self, from: &Name, to: &Name) {
         for (key, reset) in self.resets.clone().iter().filter(|(key, _)| key.task == *from) {
-            self.take(key);
+            self.remove(key);
             self.put(AlertKey { task: to.clone(), ..key.clone() }, *reset);
         }
     }

@@ -164,9 +164,9 @@ impl Alerting {
             .cloned()
             .partition(|topic| self.topics.get(topic).is_some_and(Topic::is_open));
 
-        let last_event_time = |topic: &Name| match self.resets.get(&AlertKey::new(topic, &id, alert)) {
-            Some(reset) => reset.after,
-            None => self.topics.alert(topic, &id, task).unwrap_or(alert).state.time,
+        let last_event_time = |topic: &Name| {
+            let key = AlertKey::new(topic, &id, alert);
+            self.last_event_time(&key, self.topics.by_key(&key).unwrap_or(alert))
         };
         let resets: Vec<Reset> = open
             .iter()

@@ -207,7 +207,11 @@ impl Alerting {
                 self.collect(&topic, 1);
             }
 
-            self.resets.take(&AlertKey { topic: topic.clone(), id: id.clone(), task: event.task.clone() });
+            self.resets.clear_alert(&AlertKey {
+                topic: topic.clone(),
+                id: id.clone(),
+                task: event.task.clone(),
+            });
             decisions.push(self.update_topic(publication, topic, &id));
         }
         decisions

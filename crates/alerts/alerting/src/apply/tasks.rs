@@ -45,7 +45,7 @@ impl Alerting {
                     self.open_topic(&topic, handlers);
                     // Nodes that begin without state take their levels from the topics.
                     if is_from_scratch {
-                        self.resets.clear(&topic, &task);
+                        self.resets.clear_task(&topic, &task);
                     }
                 }
 

@@ -147,7 +147,7 @@ impl Alerting {
         for id in self.topics.ids(name) {
             self.forget(name, &id);
         }
-        self.resets.clear(name, "");
+        self.resets.clear_topic(name);
 
         self.outbox.forget_counts(name);
         let mut handlers = self.topics.handlers(name).to_vec();

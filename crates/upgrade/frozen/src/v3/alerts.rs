@@ -52,7 +52,7 @@ impl Machine<'_> {
         let id: Name = event.state.id.as_str().into();
         for TopicDecision { topic, level_before, offer, .. } in &decision.topics {
             self.write_journal(topic, event);
-            self.resets.take(&for_all_tasks(topic, &id));
+            self.resets.clear_alert(&for_all_tasks(topic, &id));
             self.route_offered(topic, event, offer, now);
             for (handler, verdict) in offer.handlers.iter().filter(|_| *level_before != event.state.level) {
                 // An alert is escalated only if it matches for the whole time.
@@ -239,7 +239,7 @@ impl Machine<'_> {
         for id in self.unsettled().of_topic(name) {
             self.topics.unsettled.remove(name, &id);
         }
-        self.resets.clear(name, "");
+        self.resets.clear_topic(name);
         let removed = self.topics.remove(name);
         self.outbox.forget_counts(name);
         if let Some(mut topic) = removed {

@@ -24,7 +24,7 @@ impl Machine<'_> {
                 for (topic, handlers) in topics {
                     self.open_topic(&topic, handlers);
                     if is_from_scratch {
-                        self.resets.clear(&topic, "");
+                        self.resets.clear_topic(&topic);
                     }
                 }
             }
