@@ -2,7 +2,7 @@
 
 use crate::Alert;
 use alert_types::EventKey;
-use model::Name;
+use model::{Event, Name};
 use serde::{Deserialize, Serialize};
 
 /// Identifies an alert. Several tasks may use one ID in one topic, and each of them then has an alert.
@@ -21,6 +21,11 @@ impl AlertKey {
     /// `id` is the alert's ID as its topic stores it, so that the key shares that memory.
     pub fn new(topic: &Name, id: &Name, alert: &Alert) -> AlertKey {
         AlertKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
+    }
+
+    /// The alert that an event reports to a topic. `id` is as in [`new`](Self::new).
+    pub fn of_event(topic: &Name, id: &Name, event: &Event) -> AlertKey {
+        AlertKey { topic: topic.clone(), id: id.clone(), task: event.task.clone() }
     }
 
     /// The view of Kapacitor's handlers and topic API, to which all tasks with this ID report one event.

@@ -138,6 +138,18 @@ impl PendingResets {
         }
     }
 
+    /// Replaces the resets of all tasks with an ID.
+    pub(crate) fn replace_all(&mut self, topic: &Name, id: &Name, reset: Reset) {
+        let key = for_all_tasks(topic, id);
+        let later = self.resets.range(key.clone()..).map(|(other, _)| other);
+        let with_id = later.take_while(|other| other.topic == *topic && other.id == *id);
+        for other in with_id.cloned().collect::<Vec<_>>() {
+            self.remove(&other);
+        }
+
+        self.put(key, reset);
+    }
+
     fn remove(&mut self, key: &AlertKey) {
         // `make_mut` changes the pointer, which makes the shards log all resets again.
         if self.resets.contains_key(key) {

@@ -6,7 +6,7 @@ use crate::record::Source;
 use crate::topic::fixed_bytes;
 use crate::{Alert, AlertKey, Topic};
 use alert_types::{EventKey, Handler};
-use model::{Level, Name};
+use model::{Event, Level, Name};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -73,6 +73,12 @@ impl Topics {
 
     pub fn by_key(&self, key: &AlertKey) -> Option<&Alert> {
         self.alert(&key.topic, &key.id, &key.task)
+    }
+
+    /// The record that an event confirms. A converted or imported one may lack its task.
+    pub(crate) fn confirmed_by(&self, topic: &str, event: &Event) -> Option<&Alert> {
+        let id = &event.state.id;
+        self.alert(topic, id, &event.task).or_else(|| self.alert(topic, id, ""))
     }
 
     /// The firing alerts of all topics, each with its topic and ID.

@@ -92,13 +92,9 @@ impl Alerting {
             return;
         }
 
-        let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
-        let topics: Vec<Name> = event.topics.iter().cloned().chain(downstream).collect();
-        for topic in topics {
-            // A converted or imported record may lack its task.
+        for topic in self.topics_reached_by(event) {
             let id = self.topics.shared_id(&topic, &event.state.id);
-            let alert =
-                self.topics.alert(&topic, &id, &event.task).or_else(|| self.topics.alert(&topic, &id, ""));
+            let alert = self.topics.confirmed_by(&topic, event);
             let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
             let key = AlertKey { topic: topic.clone(), id, task };
 

@@ -154,6 +154,12 @@ impl Alerting {
         found
     }
 
+    /// An event's own topics, and those [`downstream`](Self::downstream) of them.
+    pub(crate) fn topics_reached_by(&self, event: &Event) -> Vec<Name> {
+        let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
+        event.topics.iter().cloned().chain(downstream).collect()
+    }
+
     /// Publishes a recovery, and resets the alert's node.
     fn end(&mut self, alert: &Alert, event: Event, origin: Origin, context: ApplyContext) -> QueueChanges {
         let id = Name::from(alert.state.id.as_str());

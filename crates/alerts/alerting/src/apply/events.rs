@@ -207,11 +207,7 @@ impl Alerting {
                 self.collect(&topic, 1);
             }
 
-            self.resets.clear_alert(&AlertKey {
-                topic: topic.clone(),
-                id: id.clone(),
-                task: event.task.clone(),
-            });
+            self.resets.clear_alert(&AlertKey::of_event(&topic, &id, event));
             decisions.push(self.update_topic(publication, topic, &id));
         }
         decisions
@@ -424,9 +420,7 @@ impl Alerting {
         let revision = self.revision;
         let is_unconfirmed = |alert: &&Alert| alert.revision <= fork;
         for topic in &event.topics {
-            let find = |task| self.topics.alert(topic, &event.state.id, task);
-            // A converted or imported record may lack its task.
-            let Some(alert) = find(&event.task).or_else(|| find("")).filter(is_unconfirmed) else { continue };
+            let Some(alert) = self.topics.confirmed_by(topic, event).filter(is_unconfirmed) else { continue };
             let id = self.topics.shared_id(topic, &alert.state.id);
             let task = alert.source.task.clone();
             self.edit_alerts(topic, &id, |alerts| {

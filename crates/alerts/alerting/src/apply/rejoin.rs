@@ -6,7 +6,7 @@ use crate::log::{GroupKey, KnownLevel, LastDelivery, ListedAlert, LogEntry, dige
 use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Comparison, Report};
-use crate::resets::{Reset, for_all_tasks};
+use crate::resets::Reset;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::{Delivery, EventKey, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
@@ -66,9 +66,8 @@ impl Alerting {
             return;
         }
 
-        let topics =
-            event.topics.iter().flat_map(|topic| self.downstream(topic).into_iter().chain([topic.clone()]));
-        for key in topics.map(|topic| (topic, Name::from(event.state.id.as_str()))).collect::<Vec<_>>() {
+        for topic in self.topics_reached_by(event) {
+            let key = (topic, Name::from(event.state.id.as_str()));
             if self.rejoins.unconfirmed.get(&key).is_some_and(|awaited| {
                 event.purpose == Purpose::Restore || awaited.reported <= Some(event.state.time)
             }) {
@@ -223,9 +222,10 @@ impl Alerting {
     /// Has an alert node continue from a state that is about to be adopted.
     fn reset_node(&mut self, topic: &Name, id: &Name, adopted: &Alert) {
         let key = AlertKey::new(topic, id, adopted);
-        let pending = self.resets.get(&key).map(|reset| reset.after);
-        let firing = self.topics.by_key(&key).filter(|ours| ours.is_firing());
-        let after = pending.or(firing.map(|ours| ours.state.time)).unwrap_or(Time::MIN);
+        let after = match self.topics.by_key(&key).filter(|ours| ours.is_firing()) {
+            Some(firing) => self.last_event_time(&key, firing),
+            None => self.resets.get(&key).map_or(Time::MIN, |reset| reset.after),
+        };
         self.put_reset(key, Reset::to(Some(&adopted.state), after, self.revision));
     }
 
@@ -389,7 +389,7 @@ impl Alerting {
                 unconfirmed.ignored.filter(|(ignored, _)| level.max(*ignored) != Level::Ok)
             {
                 let reset = Reset::to(latest.map(|alert| &*alert.state), time, self.revision);
-                self.resets.put(for_all_tasks(topic, id), reset);
+                self.resets.replace_all(topic, id, reset);
             }
 
             for handler in self.topics.handlers(topic).to_vec() {

@@ -3,7 +3,7 @@
 use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId, fingerprint};
 use crate::plan::group::listed;
 use crate::record::Origin;
-use crate::resets::{Reset, for_all_tasks};
+use crate::resets::Reset;
 use crate::subscription::DeliveryMode;
 use crate::{Alert, AlertKey, Alerting};
 use alert_types::{DeliveryId, EventKey, Role};
@@ -122,10 +122,8 @@ impl Alerting {
         self.put_alert(topic, alert);
 
         if is_open {
-            self.resets.put(
-                for_all_tasks(topic, &state.id.as_str().into()),
-                Reset::to(Some(&state), last_event, self.revision),
-            );
+            let reset = Reset::to(Some(&state), last_event, self.revision);
+            self.resets.replace_all(topic, &state.id.as_str().into(), reset);
         } else {
             self.close_topic(topic);
         }

@@ -44,11 +44,7 @@ impl Alerting {
         self.clock = now;
         for event in events {
             let is_outdated_in = |topic: &Name| {
-                let key = AlertKey {
-                    topic: topic.clone(),
-                    id: event.state.id.as_str().into(),
-                    task: event.task.clone(),
-                };
+                let key = AlertKey::of_event(topic, &event.state.id.as_str().into(), event);
                 self.scripts.renames.present_name(topic, revision) != *topic
                     || self.resets.get(&key).is_some()
             };

@@ -57,6 +57,35 @@ fn resolving_the_alert_of_a_stopped_task_leaves_a_running_one_its_reset() {
 }
 
 #[test]
+fn an_adopted_alert_resets_its_node_although_a_stopped_task_was_resolved() {
+    let mut story = Story::routed(json!({}));
+    story.report_of("stopped", Warning).until(10).report_of("running", Warning);
+    story.apply(Command::CreateTask { task: task("stopped", Status::Disabled), now: story.now });
+    story.resolve_of("stopped", Warning);
+
+    let mut isolated = Story::routed(json!({}));
+    isolated.until(20).report_of("running", Critical);
+    let adopted = isolated.member.catalog.alerting().topics.latest("cpu", "a").unwrap().clone();
+
+    story.until(30).apply(Command::AdoptAlerts { fork: 0, alerts: vec![("cpu".into(), adopted)] });
+    assert!(story.resets_of("running").contains(&(10, Critical)));
+}
+
+#[test]
+fn a_resolve_applies_to_the_event_that_a_rejoin_has_ignored() {
+    let mut story = Story::routed(json!({}));
+    story.until(20).report_of("first", Critical);
+    story.apply(Command::BeginTerm { shard: 0, term: 2, last_index: 0, clock: 0 });
+
+    story.await_backfill("a").report("a", Warning, |event| {
+        event.task = "first".into();
+        event.state.time = 10 * SECOND;
+    });
+    assert_eq!(story.end_rejoin().resets_of("first"), [(10, Critical)]);
+    assert_eq!(story.resolve_of("first", Critical).resets_of("first"), [(10, Ok)]);
+}
+
+#[test]
 fn a_reset_follows_its_task_to_a_new_name() {
     let mut story = Story::routed(json!({}));
     story.report_of("old", Warning).resolve_of("old", Warning);

@@ -200,7 +200,13 @@ impl Engine {
             catalog.alerting().reports_after(after)
         };
 
-        for reports in at_least_one(sized_parts(reports, Report::bytes)) {
+        let mut parts = sized_parts(reports, Report::bytes);
+        if parts.is_empty() {
+            // Even without alerts the cluster must know that late points follow.
+            parts.push(Vec::new());
+        }
+
+        for reports in parts {
             let command = if self.catalog().has_version_5() {
                 Command::MergeIsolation { member, fork, reports }
             } else {
@@ -270,12 +276,6 @@ impl Engine {
         self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
         Ok(differing.len() as u64)
     }
-}
-
-/// Even without alerts the cluster must know that late points follow.
-fn at_least_one<T>(mut parts: Vec<Vec<T>>) -> impl Iterator<Item = Vec<T>> {
-    parts.resize_with(parts.len().max(1), Vec::new);
-    parts.into_iter()
 }
 
 /// Skips the entries that were purged to stay within the log's size limit.
