@@ -3,6 +3,7 @@
 
 mod admission;
 mod aggregates;
+mod claims;
 mod endings;
 mod escalations;
 mod events;

@@ -380,7 +380,12 @@ fn the_topics_of_an_alert_are_brought_to_one_level() {
         member.catalog().topic(topic).and_then(|topic| topic.event("e")).map(|state| state.level)
     };
 
-    let both = |index| Event { purpose: Purpose::Restore, ..at(index, &[ANON, "named"], Level::Ok) };
+    // Only a claim to another task's alert has a time.
+    let both = |index| {
+        let mut notice = Event { purpose: Purpose::Restore, ..at(index, &[ANON, "named"], Level::Ok) };
+        notice.state.time = 0;
+        notice
+    };
     for (anonymous, named, expected) in [
         (Some(Level::Warning), Some(Level::Critical), (Some(Level::Warning), Some(Level::Warning))),
         (None, Some(Level::Critical), (Some(Level::Critical), Some(Level::Critical))),

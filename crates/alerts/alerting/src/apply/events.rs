@@ -136,13 +136,21 @@ impl Alerting {
             Purpose::Inhibit => return (Disposition::NoAlert, Vec::new()),
             Purpose::Restore => {
                 self.inherit(event);
-                self.align_topics(event);
+                if self.is_refused_claim(event) {
+                    self.reset_claimant(event);
+                } else {
+                    self.align_topics(event);
+                }
                 self.identify_import(event);
                 self.confirm_in_isolation(event);
                 self.observe(event, self.clock);
                 return (Disposition::NoAlert, Vec::new());
             }
         };
+
+        if self.skip_foreign_recovery(event) {
+            return (Disposition::NoAlert, Vec::new());
+        }
 
         let allocation = self.allocate(event, &alert);
         let mut publication =

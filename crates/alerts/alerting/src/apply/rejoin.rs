@@ -60,6 +60,19 @@ impl Alerting {
         self.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
     }
 
+    /// The same for one task's alert. A later event of another task with its ID says nothing about it.
+    pub(crate) fn alert_awaits_backfill(&self, topic: &Name, id: &Name, task: &str) -> bool {
+        let Some(reported) = self.rejoins.get(topic, id).and_then(|unconfirmed| unconfirmed.reported) else {
+            return false;
+        };
+
+        let has_overtaken = |alert: &Alert| {
+            let is_own = task.is_empty() || *alert.source.task == *task;
+            alert.state.time == reported || (is_own && alert.state.time > reported)
+        };
+        !self.topics.with_id(topic, id).iter().any(has_overtaken)
+    }
+
     /// An isolated member gets no backfill, so it stops waiting for one when an event is as recent, or a point confirms the level.
     pub(super) fn overtake_backfill(&mut self, event: &Event) {
         if self.rejoins.fork.is_none() || self.rejoins.unconfirmed.is_empty() {

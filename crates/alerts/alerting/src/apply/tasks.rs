@@ -3,9 +3,9 @@
 use crate::hold::RELOAD_GRACE;
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
-use crate::{Alert, Alerting, Error, Hold, Topic};
+use crate::{AlertKey, Alerting, Error, Hold, Topic};
 use alert_types::{Handler, HandlerSpec, check_topic_name};
-use model::{Event, Name};
+use model::Name;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -145,40 +145,28 @@ impl Alerting {
             });
         }
 
+        if self.has_version_5 {
+            self.rename_listed(from, to);
+        }
+
         self.resets.rename_task(from, to);
         self.set_task_state(from, TaskState::Deleted);
         self.set_task_state(to, TaskState::Stopped);
     }
 
-    /// Gives an alert of a stopped task to the node that has continued from its level, and may never repeat it.
-    pub(super) fn inherit(&mut self, event: &Event) {
-        let id = Name::from(event.state.id.as_str());
-        let known = event.topics.last().map(|topic| self.topics.with_id(topic, &id)).unwrap_or_default();
-        let left =
-            known.iter().rfind(|alert| alert.is_firing() && self.scripts.is_stopped(&alert.source.task));
-        let Some(old) = left.map(|alert| alert.source.clone()) else { return };
-        let new =
-            Arc::new(Source { task: event.task.clone(), node: event.node.clone(), ..Source::clone(&old) });
-        self.transfer(&id, &new, |_, alert| alert.source == old);
-    }
+    /// Lets the routed groups find the firing alerts of a renamed task. One that they cannot find would count as resolved.
+    fn rename_listed(&mut self, from: &Name, to: &Name) {
+        let is_renamed =
+            |key: &AlertKey| key.task == *from && self.topics.alert(&key.topic, &key.id, to).is_some();
+        let entries = self.log.entries().iter();
+        let affected =
+            entries.filter(|(_, entry)| entry.listed().iter().any(|(_, listed)| is_renamed(&listed.key)));
 
-    /// Gives the chosen records of an alert to a source, in the topics where that has none.
-    pub(super) fn transfer(
-        &mut self,
-        id: &Name,
-        to: &Arc<Source>,
-        is_chosen: impl Fn(&Name, &Alert) -> bool,
-    ) {
-        let topics = self.topics.iter().filter(|(name, topic)| {
-            !topic.is_stopped()
-                && topic.with_id(id).iter().any(|alert| is_chosen(name, alert))
-                && self.topics.alert(name, id, &to.task).is_none()
-        });
-
-        for topic in topics.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            self.edit_alerts(&topic, id, |alerts| {
-                for alert in alerts.iter_mut().filter(|alert| is_chosen(&topic, alert)) {
-                    alert.source = to.clone();
+        for key in affected.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.log.edit(&key, |entry| {
+                let alerts = entry.listing.iter_mut().flat_map(|listing| &mut listing.alerts);
+                for (_, listed) in alerts.filter(|(_, listed)| is_renamed(&listed.key)) {
+                    listed.key.task = to.clone();
                 }
             });
         }

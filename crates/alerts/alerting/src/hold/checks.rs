@@ -90,7 +90,8 @@ impl Alerting {
     /// The hold on the recovery of an alert that has left a routed group: points that this member lacks may show that it still fires.
     /// It takes a key, because the alert may have no record.
     pub(crate) fn recovery_hold(&self, key: &AlertKey) -> Option<Hold> {
-        let lacks_points = self.partial_view.is_some() || self.awaits_backfill(&key.topic, &key.id);
+        let lacks_points =
+            self.partial_view.is_some() || self.alert_awaits_backfill(&key.topic, &key.id, &key.task);
         lacks_points.then_some(Hold::Unconfirmed)
     }
 
@@ -220,7 +221,7 @@ impl HoldCheck<'_> {
         let (topic, id) = self.key_during_rejoin()?;
         let report = self.state.rejoins.get(&topic, &id)?;
 
-        let lacks_state = self.state.awaits_backfill(&topic, &id);
+        let lacks_state = self.state.alert_awaits_backfill(&topic, &id, &self.alert.source.task);
         let lacks_acknowledgement =
             report.acknowledged == Some(self.alert.level()) && self.alert.ack.is_none();
         (lacks_state || lacks_acknowledgement).then_some(Hold::Unconfirmed)

@@ -86,6 +86,74 @@ fn a_resolve_applies_to_the_event_that_a_rejoin_has_ignored() {
 }
 
 #[test]
+fn a_node_that_continued_from_a_task_which_runs_again_is_reset() {
+    for is_stopped in [false, true] {
+        let mut story = Story::routed(json!({}));
+        story.until(10).report_of("owner", Critical).until(20);
+        if is_stopped {
+            story.apply(Command::CreateTask { task: task("owner", Status::Disabled), now: story.now });
+        }
+
+        story.report("a", Ok, |event| {
+            event.purpose = Purpose::Restore;
+            event.task = "heir".into();
+            event.state.time = 10 * SECOND;
+        });
+        assert_eq!(story.resets_of("heir"), if is_stopped { vec![] } else { vec![(10, Ok)] });
+        assert_eq!(story.resets_of("owner"), []);
+    }
+}
+
+#[test]
+fn a_node_that_continued_from_a_task_which_runs_again_does_not_resolve_its_alert() {
+    let mut story = Story::with("post", json!({ "url": "u" }));
+    story.until(10).report_of("owner", Critical).until(20);
+    for (purpose, seconds) in [(Purpose::Restore, 10), (Purpose::Alert, 20)] {
+        story.report("a", Ok, |event| {
+            event.purpose = purpose;
+            event.task = "heir".into();
+            event.previous_level = Critical;
+            event.state.time = seconds * SECOND;
+        });
+    }
+
+    assert_eq!(story.until(30).got, ["20 h +a"]);
+    assert_eq!(story.resets_of("heir"), []);
+}
+
+#[test]
+fn renaming_a_task_does_not_resolve_the_lower_level_of_its_alert() {
+    let mut story =
+        Story::routed(json!({"routes": [{"matchers": ["severity=critical"], "receiver": "chat"}]}));
+    story.report_of("old", Warning).until(40).report_of("old", Critical).until(100);
+    story.apply(Command::CreateTask { task: task("old", Status::Disabled), now: story.now });
+
+    let patch = TaskPatch { id: Some("new".into()), ..TaskPatch::default() };
+    story.apply(Command::UpdateTask { id: "old".into(), patch, now: story.now }).until(300);
+    assert_eq!(story.got, ["30 webhook0 +a", "70 slack0 +a"]);
+    assert_eq!(story.report_of("new", Ok).until(400).got[2..], ["330 webhook0 -a"]);
+}
+
+#[test]
+fn a_later_event_of_another_task_does_not_resolve_an_alert_that_awaits_its_backfill() {
+    let route = json!({"group_by": ["alertname"], "repeat_interval": "4h"});
+    let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(route.clone()));
+    let fork = cluster.member.index;
+    isolated.until(10).report_of("first", Critical).until(50);
+    cluster.until(20).report_of("second", Critical).until(60);
+
+    cluster.merge(&isolated, fork).until(200);
+    cluster.report("a", Critical, |event| {
+        event.task = "first".into();
+        event.previous_level = Ok;
+        event.state.time = 10 * SECOND;
+        event.state.duration = 0;
+    });
+    let got = &cluster.end_rejoin().until(400).got;
+    assert!(got.iter().all(|notification| !notification.contains("-a")), "{got:?}");
+}
+
+#[test]
 fn a_reset_follows_its_task_to_a_new_name() {
     let mut story = Story::routed(json!({}));
     story.report_of("old", Warning).resolve_of("old", Warning);

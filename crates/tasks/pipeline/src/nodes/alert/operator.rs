@@ -598,7 +598,10 @@ impl Operator {
         states.get(group).restore(level, time, begun, self.flapping.as_ref());
         let inhibits = self.update_legacy(cx, states, group, group_id, level);
         match id {
-            Some(id) if self.topics.len() > 1 || cx.restored.is_inherited(cx.name, &id) => {
+            Some(id) if cx.restored.is_inherited(cx.name, &id) => {
+                self.claim(cx, group_id, id, time, inhibits)
+            }
+            Some(id) if self.topics.len() > 1 => {
                 self.send_notice(cx, Purpose::Restore, group_id, id, inhibits)
             }
             _ => self.send_inhibitors(cx, group_id, inhibits),

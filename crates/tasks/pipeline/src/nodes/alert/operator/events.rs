@@ -6,7 +6,7 @@ use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::{EventValues, Subject};
 use crate::reasons::NodeError;
 use crate::state::States;
-use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Value};
+use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Time, Value};
 
 impl Operator {
     /// Makes the event. Returns false if only the topics get it, or if a template fails, which counts as an
@@ -127,6 +127,20 @@ impl Operator {
         inhibits: Option<Vec<Inhibitor>>,
     ) {
         let event = Event { inhibits, ..self.notice(cx, purpose, group, id) };
+        cx.effects.events.push(event);
+    }
+
+    /// Asks the topics for the alert of a stopped task, whose last event had this time. The group has continued from it.
+    pub(super) fn claim(
+        &self,
+        cx: &mut Cx<'_>,
+        group: &Name,
+        id: String,
+        time: Time,
+        inhibits: Option<Vec<Inhibitor>>,
+    ) {
+        let mut event = Event { inhibits, ..self.notice(cx, Purpose::Restore, group, id) };
+        event.state.time = time;
         cx.effects.events.push(event);
     }
 
