@@ -154,6 +154,15 @@ fn a_later_event_of_another_task_does_not_resolve_an_alert_that_awaits_its_backf
 }
 
 #[test]
+fn a_recovery_that_another_task_has_replaced_during_a_rejoin_is_not_listed_as_firing() {
+    let mut story = Story::routed(json!({}));
+    story.report_of("first", Warning).until(40).await_backfill("a");
+    story.until(50).report_of("first", Ok).until(60).report_of("second", Critical).until(100);
+    assert_eq!(story.got, ["30 webhook0 +a", "90 webhook0 +a"]);
+    assert_eq!(story.end_rejoin().until(200).got[2..], ["150 webhook0 -a +a"]);
+}
+
+#[test]
 fn a_reset_follows_its_task_to_a_new_name() {
     let mut story = Story::routed(json!({}));
     story.report_of("old", Warning).resolve_of("old", Warning);

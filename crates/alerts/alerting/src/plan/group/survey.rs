@@ -288,7 +288,7 @@ pub(crate) fn has_later_event(state: &Alerting, ListedAlert { key, alert, .. }: 
 /// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
 fn as_known<'a>(state: &Alerting, listed: &'a ListedAlert) -> Cow<'a, ListedAlert> {
     let AlertKey { topic, id, task } = &listed.key;
-    let has_recovered = state.awaits_backfill(topic, id)
+    let has_recovered = state.alert_awaits_backfill(topic, id, task)
         && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
         && has_later_event(state, listed);
     if has_recovered {
