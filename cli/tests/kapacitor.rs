@@ -255,7 +255,7 @@ fn completion() {
         ("kapacitor apply -", "", "-f\n-prune\n-dry-run\n-yes\n"),
         ("kapacitor apply -f ", "", ""),
         ("kapacitor export ", "", ""),
-        ("kapacitor list -", "", "-json\n"),
+        ("kapacitor list -", "", "-warnings\n-json\n"),
         ("kapacitor version ", "", ""),
         ("kapacitor flux ", "", "task\n"),
         ("kapacitor flux task r", "", "retry-failed\nrun\n"),

@@ -2,6 +2,7 @@
 
 mod explain;
 mod pending;
+mod timeline;
 
 use api_types::{Alert, Suppressed};
 
@@ -30,6 +31,10 @@ pub(super) const ALERTS: Command = Command {
 	Show what each receiver of an alert last got, what is pending, and why anything is held back:
 
 		$ kapacitor alerts -explain 'cpu db1'
+
+	Show what happened each time an alert fired, and who was notified:
+
+		$ kapacitor alerts -timeline 'cpu db1'
 ",
     flags: FLAGS,
     run,
@@ -46,6 +51,11 @@ const FLAGS: &[Flag] = &[
         name: "explain",
         kind: Kind::Text,
         doc: "Show the notifications of the alert with this ID instead.",
+    },
+    Flag {
+        name: "timeline",
+        kind: Kind::Text,
+        doc: "Show the occurrences of the alert with this ID instead.",
     },
     Flag {
         name: "pending",
@@ -69,13 +79,11 @@ const FLAGS: &[Flag] = &[
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
-    if let Some(id) = given.all("explain").last() {
-        if given.on("history") || !given.rest.is_empty() {
-            let text =
-                "-explain takes one alert ID, and neither matchers nor -history. Quote an ID with spaces";
-            return Err(Failure::Arguments(text.to_owned()));
-        }
+    if let Some(id) = alert_id(&given, "explain")? {
         return explain::run(session, id);
+    }
+    if let Some(id) = alert_id(&given, "timeline")? {
+        return timeline::run(session, id, &given);
     }
 
     if given.on("pending") {
@@ -93,6 +101,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return session.print(&found);
     }
 
+    query.push(("current", "true"));
     let found = session.client.alerts(&query)?;
     let id = 1 + widest(2, found.alerts.iter().map(|alert| alert.id.as_str()));
     let duration = 1 + widest(8, found.alerts.iter().map(|alert| alert.duration.as_str()));
@@ -114,7 +123,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             alert.level,
             alert.duration,
             state(alert),
-            alert.message
+            alert.current_message.as_ref().unwrap_or(&alert.message)
         )?;
 
         for note in notes(alert) {
@@ -126,6 +135,17 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         writeln!(out, "{} more: add a matcher, or raise -limit", found.total - found.alerts.len())?;
     }
     Ok(())
+}
+
+/// The value of a flag that takes an alert's ID.
+fn alert_id<'a>(given: &'a ParsedFlags, flag: &'static str) -> Result<Option<&'a str>, Failure> {
+    let Some(id) = given.all(flag).last() else { return Ok(None) };
+    if given.on("history") || !given.rest.is_empty() {
+        let text =
+            format!("-{flag} takes one alert ID, and neither matchers nor -history. Quote an ID with spaces");
+        return Err(Failure::Arguments(text));
+    }
+    Ok(Some(id))
 }
 
 fn history(session: &mut Session<'_>, given: &ParsedFlags) -> Result<(), Failure> {

@@ -1,5 +1,6 @@
 //! `kapacitor list`: tasks, templates, recordings, replays, topics and handlers in columns.
 
+use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
 
 use super::{Command, JSON, jobs};
@@ -25,27 +26,43 @@ pub(super) const LIST: Command = Command {
 		$ kapacitor list topic-handlers system
 		$ kapacitor list topic-handlers system 'email*'
 ",
-    flags: &[JSON],
+    flags: &[WARNINGS, JSON],
     run,
 };
 
+const WARNINGS: Flag = Flag {
+    name: "warnings",
+    kind: Kind::Switch,
+    doc: "With tasks, say why a running task cannot notify anyone.",
+};
+
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
+    // As in Kapacitor, any other argument that begins with a dash is a pattern.
+    let (flags, args): (Vec<&String>, Vec<&String>) =
+        args.iter().partition(|arg| matches!(arg.as_str(), "-warnings" | "--warnings"));
+    let warnings: &[&str] = if flags.is_empty() { &[] } else { &["warnings"] };
+
     let Some((kind, patterns)) = args.split_first() else {
         let text = "Must specify 'tasks', 'templates', 'recordings', 'replays', 'topics', 'topic-handlers', or 'service-tests'";
         return Err(Failure::Arguments(text.to_owned()));
     };
-    let mut patterns: Vec<&str> = patterns.iter().map(String::as_str).collect();
+    let mut patterns: Vec<&str> = patterns.iter().map(|pattern| pattern.as_str()).collect();
     if patterns.is_empty() {
         patterns.push("");
     }
 
+    if session.json && !warnings.is_empty() {
+        return Err(Failure::Arguments(
+            "-warnings has no JSON: use kapacitor show -json for each task".to_owned(),
+        ));
+    }
     if session.json {
         let items = items(&session.client, kind, &patterns)?;
         return session.print(&Value::Array(items));
     }
 
     match kind.as_str() {
-        "tasks" => tasks(session, &patterns),
+        "tasks" => tasks(session, &patterns, warnings),
         "templates" => templates(session, &patterns),
         "recordings" => recordings(session, &patterns),
         "replays" => replays(session, &patterns),
@@ -93,10 +110,11 @@ fn items(client: &Client, kind: &str, patterns: &[&str]) -> Result<Vec<Value>, F
     Ok(items)
 }
 
-fn tasks(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> {
+fn tasks(session: &mut Session<'_>, patterns: &[&str], more_fields: &[&str]) -> Result<(), Failure> {
+    let fields = [&["type", "status", "executing", "dbrps"], more_fields].concat();
     let mut tasks = Vec::new();
     for pattern in patterns {
-        tasks.extend(session.client.tasks(pattern, &["type", "status", "executing", "dbrps"])?);
+        tasks.extend(session.client.tasks(pattern, &fields)?);
     }
 
     tasks.sort_by(|a, b| a.id.cmp(&b.id));
@@ -111,6 +129,9 @@ fn tasks(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> {
     for task in &tasks {
         let pairs = dbrp::show_all(task.dbrps.as_deref().unwrap_or_default());
         writeln!(out, "{:<id$}{:<10}{:<10}{:<10}{pairs}", task.id, task.r#type, task.status, task.executing)?;
+        for warning in &task.warnings {
+            writeln!(out, "  warning: {warning}")?;
+        }
     }
     Ok(())
 }

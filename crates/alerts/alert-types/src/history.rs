@@ -1,9 +1,11 @@
 //! The latest changes of alert levels, for people who look for what happened.
 
-use crate::{DropReason, Table, clip, json};
+use crate::notes::{Fact, Notes};
+use crate::{DropReason, Labels, Table, clip, json};
 use model::{Event, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::ops::Bound::{self, Excluded, Unbounded};
 use std::sync::Arc;
 
 pub const CHANGES_MAX: usize = 10_000;
@@ -37,6 +39,19 @@ pub struct Change {
 }
 
 impl Change {
+    /// In its last topic, which is the named one of an alert node. Without the label `severity`.
+    pub fn labels(&self) -> Labels<'_> {
+        let topic = self.topics.last().map_or("", |topic| &**topic);
+        Labels { task: &self.task, ..Labels::new(topic, &self.id, self.level, &self.tags) }
+    }
+
+    /// Whether both are changes of one alert.
+    pub fn is_of_alert(&self, other: &Change) -> bool {
+        self.id == other.id
+            && self.task == other.task
+            && self.topics.iter().any(|topic| other.topics.contains(topic))
+    }
+
     /// Bytes of its strings.
     pub fn bytes(&self) -> usize {
         self.id.len() + self.message.len() + self.tags.as_bytes().len()
@@ -123,13 +138,15 @@ pub struct History {
     lost: Table<u64, Vec<LostDelivery>>,
     /// By the number of the change.
     causes: Table<u64, Cause>,
+    /// By the number of the change. From cluster version 5 on.
+    notes: Table<u64, Notes>,
     of_alert: foldhash::HashMap<Name, BTreeSet<u64>>,
     bytes: usize,
 }
 
 impl History {
     /// Each with its number, the latest first.
-    pub fn iter(&self) -> impl Iterator<Item = (u64, &Arc<Change>)> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (u64, &Arc<Change>)> {
         self.changes.iter().rev().map(|(number, change)| (*number, change))
     }
 
@@ -156,10 +173,77 @@ impl History {
 
     /// The last change of an alert in a topic up to a time.
     pub fn last(&self, id: &str, topic: &str, until: Time) -> Option<u64> {
-        let is_wanted =
-            |change: &Change| change.time <= until && change.topics.iter().any(|name| **name == *topic);
-        let mut latest = self.of_alert.get(id)?.iter().rev().copied();
-        latest.find(|number| self.changes.get(number).is_some_and(|change| is_wanted(change)))
+        self.find(id, topic, |change| change.time <= until)
+    }
+
+    /// The last change with an ID in a topic that `is_wanted` accepts.
+    pub fn find(&self, id: &str, topic: &str, is_wanted: impl Fn(&Change) -> bool) -> Option<u64> {
+        let is_in_topic = |change: &Change| change.topics.iter().any(|name| **name == *topic);
+        let (number, _) = self.of_alert(id).rfind(|(_, change)| is_wanted(change) && is_in_topic(change))?;
+        Some(number)
+    }
+
+    /// The earlier changes of a change's alert, the latest first.
+    pub fn before(&self, number: u64) -> impl Iterator<Item = (u64, &Change)> {
+        self.siblings(number, (Unbounded, Excluded(number))).rev()
+    }
+
+    /// The later changes of a change's alert, the earliest first.
+    pub fn after(&self, number: u64) -> impl Iterator<Item = (u64, &Change)> {
+        self.siblings(number, (Excluded(number), Unbounded))
+    }
+
+    fn siblings(
+        &self,
+        number: u64,
+        range: (Bound<u64>, Bound<u64>),
+    ) -> impl DoubleEndedIterator<Item = (u64, &Change)> {
+        self.get(number).into_iter().flat_map(move |change| {
+            let numbers = self.of_alert.get(&change.id).into_iter().flat_map(move |all| all.range(range));
+            let changes = numbers.filter_map(|number| Some((*number, self.get(*number)?)));
+            changes.filter(|(_, other)| other.is_of_alert(change))
+        })
+    }
+
+    /// The nanoseconds for which the occurrence of a change fired, if it has ended.
+    pub fn length(&self, number: u64) -> Option<i64> {
+        let mut changes = self.get(number).into_iter().chain(self.after(number).map(|(_, change)| change));
+        changes.find(|change| change.level == Level::Ok).map(|recovery| recovery.duration)
+    }
+
+    /// `None` for a change from before cluster version 5.
+    pub fn notes(&self, number: u64) -> Option<&Notes> {
+        self.notes.get(&number)
+    }
+
+    pub fn put_notes(&mut self, number: u64, notes: Notes) {
+        self.bytes += notes.bytes();
+        self.notes.insert(number, notes);
+    }
+
+    /// Adds to the notes of a change, if it has any.
+    pub fn note(&mut self, number: u64, at: Time, fact: Fact) {
+        let Some(notes) = self.notes.get_mut(&number) else { return };
+        self.bytes -= notes.bytes();
+        notes.add(at, fact);
+        self.bytes += notes.bytes();
+        self.evict();
+    }
+
+    /// The number of notifications that have reported a change. Without notes, only those of handlers are known.
+    pub fn deliveries(&self, number: u64) -> u32 {
+        let Some(notes) = self.notes(number) else { return self.sent_to(number).count() as u32 };
+        let delivered = notes.iter().filter(|note| matches!(note.fact, Fact::Delivered(_)));
+        delivered.fold(0, |sum, note| sum.saturating_add(note.count()))
+    }
+
+    /// The handlers that had a change in their queues, and have not dropped it.
+    pub fn sent_to(&self, number: u64) -> impl Iterator<Item = &(Name, Name)> {
+        let lost = self.lost(number);
+        let queued = self.cause(number).into_iter().flat_map(|cause| &cause.notified);
+        queued.filter(|(topic, handler)| {
+            lost.iter().all(|lost| (&lost.topic, &lost.handler) != (topic, handler))
+        })
     }
 
     /// Notes a delivery that was dropped with the change whose event it was, or that the event repeated. Returns the number
@@ -233,9 +317,20 @@ impl History {
             let lost = self.lost.get_mut(number).into_iter().flatten().map(|lost| &mut lost.topic);
             let notified = self.causes.get_mut(number).into_iter().flat_map(|cause| &mut cause.notified);
             let names = Arc::make_mut(change).topics.iter_mut().chain(lost);
-            let names = names.chain(notified.map(|(topic, _)| topic));
+            let noted = self.notes.get_mut(number).into_iter().flat_map(Notes::topics_mut);
+            let names = names.chain(notified.map(|(topic, _)| topic)).chain(noted);
             for topic in names.filter(|topic| *topic == name) {
                 *topic = new.clone();
+            }
+        }
+    }
+
+    /// Gives a task's changes its new name, so that its timelines continue.
+    pub fn rename_task(&mut self, name: &Name, new: &Name) {
+        let affected = self.iter().filter(|(_, change)| change.task == *name);
+        for number in affected.map(|(number, _)| number).collect::<Vec<_>>() {
+            if let Some(change) = self.changes.get_mut(&number) {
+                Arc::make_mut(change).task = new.clone();
             }
         }
     }
@@ -247,6 +342,11 @@ impl History {
             self.lost.take_changed().collect(),
             self.causes.take_changed().collect(),
         ]
+    }
+
+    /// The numbers of the notes that must be stored again.
+    pub fn take_changed_notes(&mut self) -> Vec<u64> {
+        self.notes.take_changed().collect()
     }
 
     /// Adds a change. Returns its number, and those of the changes that were evicted for it.
@@ -262,12 +362,19 @@ impl History {
 
         self.put(number, change);
         touched.push(number);
+        touched.extend(self.evict());
+        touched
+    }
+
+    /// Removes the oldest changes beyond the limits, and returns their numbers.
+    fn evict(&mut self) -> Vec<u64> {
+        let mut evicted = Vec::new();
         while self.changes.len() > 1 && (self.changes.len() > CHANGES_MAX || self.bytes > BYTES_MAX) {
             let Some(oldest) = self.changes.keys().next().copied() else { break };
             self.remove(oldest);
-            touched.push(oldest);
+            evicted.push(oldest);
         }
-        touched
+        evicted
     }
 
     /// Puts a change that was saved.
@@ -280,6 +387,7 @@ impl History {
     fn remove(&mut self, number: u64) {
         let Some(change) = self.changes.remove(&number) else { return };
         self.lost.remove(&number);
+        self.bytes -= self.notes.remove(&number).map_or(0, |notes| notes.bytes());
         self.bytes -= change.bytes() + self.causes.remove(&number).map_or(0, |cause| cause.bytes());
         if let Some(numbers) = self.of_alert.get_mut(&change.id) {
             numbers.remove(&number);

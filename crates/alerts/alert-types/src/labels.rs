@@ -37,6 +37,11 @@ impl<'a> Labels<'a> {
     pub fn of(topic: &'a str, event: &'a Event) -> Labels<'a> {
         Labels::new(topic, &event.state.id, event.state.level, &event.tags)
     }
+
+    /// The name of the alert's task, or else its `alertname` or its topic.
+    pub fn rule(&self) -> &'a str {
+        if self.task.is_empty() { self.tags.get("alertname").unwrap_or(self.topic) } else { self.task }
+    }
 }
 
 #[derive(Clone, Debug)]

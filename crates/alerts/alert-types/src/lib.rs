@@ -13,6 +13,7 @@ pub mod json;
 pub mod labels;
 pub mod matching;
 pub mod names;
+pub mod notes;
 pub mod notification;
 mod pattern;
 pub mod payload;
@@ -22,6 +23,7 @@ pub mod silence;
 pub mod spec;
 mod summary;
 mod table;
+pub mod tally;
 
 pub use ack::Ack;
 pub use aggregate::NO_SHARD;

@@ -17,6 +17,7 @@ mod rejoin;
 mod results;
 mod successors;
 mod tasks;
+mod timeline;
 mod topics;
 mod tree;
 mod trial;

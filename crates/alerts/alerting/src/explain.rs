@@ -3,7 +3,8 @@
 use crate::log::{EntryKind, Failure, GroupKey, LastDelivery};
 use crate::plan::{Action, Context, LatestValues, Reason, plan};
 use crate::{Alert, Alerting, Hold, HoldScope};
-use alert_types::{Handler, Role};
+use alert_types::notes::Fact;
+use alert_types::{Change, Handler, Role};
 use model::{Level, Name, Time};
 use std::collections::BTreeMap;
 
@@ -43,6 +44,22 @@ pub struct Backlog {
     pub attempts: u32,
     /// Before the first attempt, the failure at the head of the queue.
     pub error: String,
+}
+
+impl<'a> ReceiverExplanation<'a> {
+    fn idle(topic: &Name, handler: &'a Handler) -> ReceiverExplanation<'a> {
+        ReceiverExplanation {
+            topic: topic.clone(),
+            handler,
+            group: None,
+            sent: None,
+            reason: Reason::UpToDate,
+            hold: None,
+            is_behind: false,
+            due: None,
+            pending: None,
+        }
+    }
 }
 
 impl Alerting {
@@ -112,6 +129,7 @@ impl Alerting {
                     .map(|(_, listed)| listed.alert.level);
                 let is_former_group = index >= current.len();
                 if is_former_group && has.is_none() {
+                    receivers.extend(self.explain_past(topic, alert, name, handler, group));
                     continue;
                 }
 
@@ -141,6 +159,41 @@ impl Alerting {
         receivers
     }
 
+    /// An integration that has got a resolved alert, and needs nothing more. Only the timeline still knows of it.
+    fn explain_past<'a>(
+        &self,
+        topic: &Name,
+        alert: &Alert,
+        receiver: &Name,
+        handler: &'a Handler,
+        group: &Name,
+    ) -> Option<ReceiverExplanation<'a>> {
+        let recovery = self.change_of(topic, alert).filter(|_| !alert.is_firing())?;
+        let firing = self.history.before(recovery).take_while(|(_, change)| change.level != Level::Ok);
+        let mut numbers = [recovery].into_iter().chain(firing.map(|(number, _)| number));
+
+        let delivered = Fact::Delivered((receiver.clone(), handler.spec.id.clone()));
+        let sent = numbers.find_map(|number| {
+            let note = self.history.notes(number)?.iter().find(|note| note.fact == delivered)?;
+            let Change { level, time, .. } = *self.history.get(number)?;
+            Some(LastDelivery {
+                level,
+                time,
+                at: note.last(),
+                index: 0,
+                member: 0,
+                isolated: false,
+                history: 0,
+            })
+        })?;
+
+        Some(ReceiverExplanation {
+            group: Some(group.clone()),
+            sent: Some(sent),
+            ..ReceiverExplanation::idle(receiver, handler)
+        })
+    }
+
     fn explain_group<'a>(
         &self,
         topic: &Name,
@@ -149,17 +202,7 @@ impl Alerting {
         alert: &Alert,
         now: Time,
     ) -> ReceiverExplanation<'a> {
-        let idle = ReceiverExplanation {
-            topic: topic.clone(),
-            handler,
-            group: None,
-            sent: None,
-            reason: Reason::UpToDate,
-            hold: None,
-            is_behind: false,
-            due: None,
-            pending: None,
-        };
+        let idle = ReceiverExplanation::idle(topic, handler);
         let Some(key) = self.log.key(topic, &handler.spec.id, group) else { return idle };
         let mut plan = plan(self, &key, Context { now, released: None, latest: &LatestValues::new() });
 

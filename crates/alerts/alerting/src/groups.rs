@@ -5,7 +5,7 @@ use crate::subscription::Tree;
 use crate::{Alert, AlertKey, Hold};
 use alert_types::receiver_topic;
 use model::{Name, TagSet};
-use routing::Timing;
+use routing::{Route, Timing};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The [`receiver_topic`] and Alertmanager's `groupKey`.
@@ -56,11 +56,15 @@ impl Tree {
         Some(&route.timing)
     }
 
+    pub(crate) fn routes_of(&self, alert: &Alert) -> Vec<&Route> {
+        self.routes.root.route(&self.matched_labels(alert))
+    }
+
     /// The groups that an alert belongs in, without their alerts.
     pub fn groups_of(&self, alert: &Alert) -> Vec<(GroupName, Group)> {
         let labels = alert.routed_labels(&self.routes.severities);
         let mut groups: Vec<(GroupName, Group)> = Vec::new();
-        for route in self.routes.root.route(&self.matched_labels(alert)) {
+        for route in self.routes_of(alert) {
             let (labels, key) = route.group(&labels);
             let name = (receiver_topic(&route.receiver), key.into());
             if groups.iter().all(|(other, _)| *other != name) {

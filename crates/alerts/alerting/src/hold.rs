@@ -6,6 +6,7 @@ pub(crate) use checks::GroupRecoveries;
 pub use checks::HoldScope;
 
 use crate::Alerting;
+use alert_types::notes::{HoldReason, clipped};
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -90,6 +91,28 @@ impl Holds {
 }
 
 impl Alerting {
+    /// A hold as a timeline keeps it, if it does. `source` is the ID of the alert that inhibits by a rule.
+    pub fn hold_reason(&self, hold: &Hold, source: Option<&Name>) -> Option<HoldReason> {
+        match hold {
+            Hold::Silenced(id) => {
+                let spec = &self.holds.silences.get(id)?.spec;
+                Some(HoldReason::Silenced {
+                    id: id.clone(),
+                    matchers: clipped(&spec.matchers.join(" ")),
+                    author: clipped(&spec.author),
+                    comment: clipped(&spec.comment),
+                })
+            }
+            Hold::Inhibited(inhibitor) => Some(HoldReason::Inhibited(inhibitor.category.clone())),
+            Hold::InhibitedByRule { rule, .. } => {
+                Some(HoldReason::InhibitedByRule { rule: *rule, source: source?.clone() })
+            }
+            Hold::Muted(intervals) => Some(HoldReason::Muted(intervals.clone())),
+            Hold::Stopped(_) => Some(HoldReason::Stopped),
+            Hold::Acknowledged | Hold::Unconfirmed | Hold::Unreported => None,
+        }
+    }
+
     /// When a hold may end by the clock alone.
     pub fn end_of_hold(&self, hold: &Hold, now: Time) -> Option<Time> {
         const MINUTE: Time = 60_000_000_000;

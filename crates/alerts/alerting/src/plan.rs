@@ -104,12 +104,7 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
 
 /// The firing alerts of a group.
 pub fn firing_alerts<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
-    let Some(receiver) = state.log.receivers().get(&key.receiver) else { return Vec::new() };
-    let routed = state.routed_group(key).into_iter().flat_map(|group| &group.alerts);
-    let routed = routed.filter_map(|key| state.topics.by_key(key));
-    routed
-        .chain(state.topics.with_id(&receiver.topic, &key.group).iter().filter(|alert| alert.is_firing()))
-        .collect()
+    state.firing_in_group(key).map(|(_, alert)| alert).collect()
 }
 
 impl Action {

@@ -2,6 +2,7 @@
 //! one pending notification. The sender retries it, and the planner replaces it when the state changes.
 
 mod agenda;
+mod holds;
 mod late;
 mod overdue;
 mod takeover;
@@ -14,6 +15,7 @@ use crate::results::{Content, Outcome, PlanResult};
 use crate::{Alert, Alerting, Changes, Hold};
 use agenda::{Agenda, Trigger, Watch};
 use alert_types::{Delivery, DeliveryId, DropReason};
+use holds::UnreportedHolds;
 use model::Time;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,6 +73,7 @@ pub struct Planner {
     /// The groups with results that the state does not have yet, and the number of those. They are not planned meanwhile.
     committing: BTreeMap<GroupKey, usize>,
     results: Vec<PlanResult>,
+    holds: UnreportedHolds,
     owned: BTreeSet<ReceiverId>,
     /// The receivers that were taken over since the last run.
     gained: BTreeSet<ReceiverId>,
@@ -156,7 +159,10 @@ impl Planner {
 
     /// When [`Self::run`] has something to do.
     pub fn next(&self) -> Option<Time> {
-        if self.gained.is_empty() { self.agenda.next() } else { Some(IMMEDIATELY) }
+        if !self.gained.is_empty() {
+            return Some(IMMEDIATELY);
+        }
+        self.agenda.next().into_iter().chain(self.holds.due()).min()
     }
 
     /// The alerts of tasks whose latest values the next run should get: those of reminders, old ones of routed groups, and
@@ -212,6 +218,9 @@ impl Planner {
             let (plan, watch) =
                 decide(state, &key, &before, Context { now, released: before.released, latest });
             sender.decided(&key, &plan);
+            if state.has_version_5 && (watch.is_held() || before.is_held() || before.is_inherited) {
+                self.holds.observe(state, &key, now);
+            }
             self.act(state, &key, plan.action, now, sender);
 
             // The previous owner may have sent the same notification.
@@ -221,6 +230,10 @@ impl Planner {
             if watch.due.is_some() || !watch.triggers.is_empty() || self.pending.contains_key(&key) {
                 self.agenda.put(&key, watch);
             }
+        }
+
+        if let Some(key) = self.holds.overdue(now) {
+            self.record_holds(&key, now);
         }
 
         debug_assert_eq!(self.pending.len(), self.by_id.len(), "every pending notification is indexed");
@@ -361,6 +374,17 @@ impl Planner {
     }
 
     fn record(&mut self, key: &GroupKey, outcome: Outcome, at: Time) {
+        self.record_holds(key, at);
+        self.add_result(key, outcome, at);
+    }
+
+    fn record_holds(&mut self, key: &GroupKey, at: Time) {
+        if let Some(changes) = self.holds.take() {
+            self.add_result(key, Outcome::Holds(changes), at);
+        }
+    }
+
+    fn add_result(&mut self, key: &GroupKey, outcome: Outcome, at: Time) {
         *self.committing.entry(key.clone()).or_default() += 1;
         self.results.push(PlanResult { key: key.clone(), at, outcome });
     }

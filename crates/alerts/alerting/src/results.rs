@@ -1,12 +1,16 @@
 //! What a receiver's owner commits after it has acted on a plan.
 
 use crate::log::{Failure, GroupKey, ListedAlert, Listing};
+use alert_types::notes::HoldReason;
 use alert_types::{DeliveryId, DropReason};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
 /// A listing above this size is recorded without annotations, so that it fits into a command.
 const LISTING_BYTES_MAX: u64 = 8 << 20;
+
+/// Approximate size of a [`HoldChange`].
+const HOLD_BYTES: u64 = 200;
 
 /// What a planned notification says.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +46,19 @@ pub enum Outcome {
         task: Name,
         level: Level,
     },
+    /// For the timelines of any alerts, not only those of the result's group. Needs cluster version 5.
+    Holds(Vec<HoldChange>),
+}
+
+/// A hold has begun or ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HoldChange {
+    /// Of the change in the history that has given the alert its level.
+    pub number: u64,
+    /// Of the recipients.
+    pub topic: Name,
+    pub reason: Option<HoldReason>,
+    pub at: Time,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +76,7 @@ impl PlanResult {
             Delivered(content) | Uncertain(content) | Dropped(content, ..) | Skipped(content) => {
                 &content.listing
             }
+            Holds(changes) => return changes.len() as u64 * HOLD_BYTES,
             Forward(_) | Failing(_) | Summarize(_) | Escalate { .. } => &None,
         };
         self.key.group.len() as u64 + listing.as_ref().map_or(0, |listing| listed_bytes(&listing.alerts))

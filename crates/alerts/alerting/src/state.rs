@@ -17,6 +17,7 @@ use crate::subscription::{Subscription, Tree};
 use crate::view::{Observations, PartialView};
 use crate::{Alert, AlertKey, Hold, HoldScope, Topics, invariants};
 use alert_types::notification::Urgency;
+use alert_types::tally::Tallies;
 use alert_types::{Delivery, EventKey, Handler, History, Labels, Role};
 use model::{Level, Name, Time};
 use routing::Severities;
@@ -37,6 +38,7 @@ pub struct Alerting {
     pub log: Log,
     pub outbox: Outbox,
     pub history: History,
+    pub tallies: Tallies,
     pub marks: Marks,
     pub resets: PendingResets,
     pub deadlines: Deadlines,
@@ -142,6 +144,20 @@ impl Alerting {
     pub(crate) fn routed_group(&self, key: &GroupKey) -> Option<&Group> {
         let receiver = self.log.receivers().get(&key.receiver)?;
         self.groups.all().get(&(receiver.topic.clone(), key.group.clone()))
+    }
+
+    /// The firing alerts of a group, each with its topic.
+    pub(crate) fn firing_in_group<'a>(
+        &'a self,
+        key: &GroupKey,
+    ) -> impl Iterator<Item = (&'a Name, &'a Alert)> + use<'a> {
+        let routed = self.routed_group(key).into_iter().flat_map(|group| &group.alerts);
+        let routed = routed.filter_map(|key| Some((&key.topic, self.topics.by_key(key)?)));
+
+        let topic = self.log.receivers().get(&key.receiver).map(|receiver| &receiver.topic);
+        let own = topic.map(|topic| (topic, self.topics.with_id(topic, &key.group)));
+        let own = own.into_iter().flat_map(|(topic, alerts)| alerts.iter().map(move |alert| (topic, alert)));
+        routed.chain(own.filter(|(_, alert)| alert.is_firing()))
     }
 
     /// The events of a group that wait in its receiver's queue, the oldest first.

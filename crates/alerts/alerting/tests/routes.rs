@@ -8,6 +8,7 @@ mod rejoin;
 mod resets;
 mod summaries;
 mod takeover;
+mod timeline;
 mod trial;
 
 use crate::common::owner::Owner;
@@ -338,7 +339,7 @@ fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
 }
 
 #[test]
-fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
+fn a_routed_receiver_is_explained_before_and_after_its_recovery() {
     let mut story = Story::routed(json!({}));
     let routed = |story: &Story| {
         let explained = story.member.catalog.alerting().explain("a", story.now);
@@ -346,7 +347,7 @@ fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
     };
     assert_eq!(routed(story.level("a", Warning).level("b", Critical).until(40)), Some((Warning, "reminder")));
     assert_eq!(routed(story.level("a", Ok)), Some((Warning, "resolved")));
-    assert_eq!(routed(story.until(100)), None);
+    assert_eq!(routed(story.until(100)), Some((Ok, "up-to-date")));
 }
 
 fn empty_row(name: &str) -> Row {

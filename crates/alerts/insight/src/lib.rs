@@ -1,11 +1,14 @@
-//! Explains from the engine's records why an alert did not fire, and which rules are noisy.
+//! Explains from the engine's records what happened to an alert, why one did not fire, and which rules are noisy.
 
+pub mod current;
 pub mod names;
 mod noise;
+mod timeline;
 mod why;
 
-pub use noise::{NOISE_PERIOD, noise};
-pub use why::{tag_matchers, why};
+pub use noise::{NOISE_PERIOD, NoiseQuery, noise};
+pub use timeline::timeline;
+pub use why::{tag_matchers, why, why_all};
 
 use engine::Engine;
 use engine::summaries::{GetSummary, TaskSummary, gather};
@@ -31,6 +34,11 @@ pub fn gaps(engine: &Engine, summary: &TaskSummary) -> Vec<String> {
         .filter(|(holds, _)| *holds)
         .map(|(_, cause)| format!("{cause}, so groups may be missing."))
         .collect()
+}
+
+/// The API's word for a value.
+fn word(value: impl serde::Serialize) -> Option<String> {
+    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
 }
 
 /// In RFC 3339, to the second.

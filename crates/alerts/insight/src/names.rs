@@ -1,15 +1,10 @@
-//! The names of rules, receivers and holds that users see.
+//! The names of receivers and holds that users see.
 
-use alert_types::{Labels, ReceiverKind, Role};
+use alert_types::{ReceiverKind, Role};
 use alerting::received::RECEIVED;
 use alerting::{Alerting, Hold};
 use catalog::Task;
 use serde_json::Value;
-
-/// The name of an alert's task, or else its `alertname` or its topic.
-pub fn rule<'a>(labels: &Labels<'a>) -> &'a str {
-    if labels.task.is_empty() { labels.tags.get("alertname").unwrap_or(labels.topic) } else { labels.task }
-}
 
 /// A handler of a topic or of a script, or an integration of the routing tree. It may no longer exist.
 pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
@@ -35,6 +30,17 @@ fn integration(alerting: &Alerting, receiver: &str, id: &str) -> Option<String> 
     let same: Vec<_> = all.iter().filter(|integration| integration.kind == *kind).collect();
     let number = same.iter().position(|integration| *integration.id == *id)? + 1;
     Some(if same.len() == 1 { kind.clone() } else { format!("{kind} {number}") })
+}
+
+/// With those of its matchers, author and comment that are not empty.
+pub(crate) fn silence(id: &str, details: [&String; 3]) -> String {
+    let details: Vec<&str> =
+        details.into_iter().filter(|detail| !detail.is_empty()).map(String::as_str).collect();
+    if details.is_empty() {
+        format!("the silence {id}")
+    } else {
+        format!("the silence {id} ({})", details.join("; "))
+    }
 }
 
 pub fn hold(hold: &Hold) -> String {

@@ -1,15 +1,19 @@
 //! Follows one group through a task, to the first place where it stopped.
 
+mod all;
 mod condition;
 mod delivery;
 mod input;
+mod suggest;
+mod values;
 
-use crate::timestamp;
+pub use all::why_all;
+
+use crate::{timestamp, word};
 use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
-use alerting::Alerting;
 use api_types::{Stage, Step, Stop, Why};
-use catalog::Status;
+use catalog::{Catalog, Status};
 use delivery::Records;
 use engine::summaries::{GetSummary, GroupSummary, Purpose, State, TaskSummary, tag_of};
 use engine::{Engine, TaskError, TaskView};
@@ -44,15 +48,19 @@ impl Case<'_> {
         self.summary.groups.first()
     }
 
+    /// See [`Explanation::watches`].
+    fn watches(&self) -> Option<bool> {
+        let has_own_group = self.group().is_some() && self.ungrouped_tags().is_empty();
+        let has_arrivals = self.summary.arrived.values().any(|activity| activity.periods().next().is_some());
+        let watches = has_own_group || has_arrivals;
+        (watches || self.is_complete).then_some(watches)
+    }
+
     /// The tags of the matchers that the group does not have. Other series share it.
     fn ungrouped_tags(&self) -> Vec<&str> {
         let is_absent = |tag: &&str| self.group().is_some_and(|entry| entry.group.tags.get(tag).is_none());
         self.matchers.iter().map(|(tag, _)| &**tag).filter(is_absent).collect()
     }
-}
-
-fn word(value: impl serde::Serialize) -> Option<String> {
-    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
 }
 
 fn step(stage: Stage, stop: Option<Stop>, text: impl Into<String>) -> Step {
@@ -85,8 +93,28 @@ pub fn tag_matchers(sources: &[String]) -> Result<Vec<(String, Matcher)>, TaskEr
     sources.iter().map(parse).collect()
 }
 
+struct Explanation {
+    why: Why,
+    /// Whether the task has had points that match, if that is known.
+    watches: Option<bool>,
+}
+
 /// Explains what a task did with the points that match, at a time or now.
 pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> Result<Why, TaskError> {
+    let Explanation { mut why, watches } = explain(engine, id, matchers, at).await?;
+    if watches == Some(false) {
+        let now = engine.options().clock.wall();
+        why.notes.splice(..0, suggest::similar_values(engine, id, &tag_matchers(matchers)?, now).await);
+    }
+    Ok(why)
+}
+
+async fn explain(
+    engine: &Engine,
+    id: &str,
+    matchers: &[String],
+    at: Option<Time>,
+) -> Result<Explanation, TaskError> {
     let parsed = tag_matchers(matchers)?;
     let now = engine.options().clock.wall();
     let at = at.map_or(now, |at| at.min(now));
@@ -103,6 +131,7 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
     let view = view.ok_or(TaskError::NoTask)?;
 
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
+    let mut watches = None;
     if view.executing()
         && let Some(task) = view.running.as_deref()
     {
@@ -130,16 +159,17 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
 
         why.since = timestamp(since);
         why.notes = [gaps, engine.diagnose_sources(&view).await].concat();
-        match before_shared_group(&case) {
+        watches = case.watches();
+        match unknown_group(&case).or_else(|| before_shared_group(&case)) {
             Some(step) => why.steps.push(step),
-            None => follow_groups(&mut case, engine.catalog_in_turn().alerting(), now, &mut why),
+            None => follow_groups(&mut case, &engine.catalog_in_turn(), now, &mut why),
         }
     } else {
         why.steps = vec![not_running(&view)];
     }
 
     why.stop = why.steps.iter().find_map(|step| step.stop.clone());
-    Ok(why)
+    Ok(Explanation { why, watches })
 }
 
 fn not_running(view: &TaskView) -> Step {
@@ -170,6 +200,22 @@ fn notes(case: &Case<'_>) -> Vec<String> {
     notes
 }
 
+/// The stop if the matchers do not tell the groups of a batch task apart. Only the series of a stream lead to their groups.
+fn unknown_group(case: &Case<'_>) -> Option<Step> {
+    let ungrouped = case.ungrouped_tags();
+    let grouped: Vec<&str> = case.group()?.group.tags.iter().map(|(name, _)| name).collect();
+    let is_undecided = ungrouped.len() == case.matchers.len() && !ungrouped.is_empty() && !grouped.is_empty();
+
+    (is_undecided && case.task.sources.is_empty()).then(|| {
+        let text = format!(
+            "Its queries are grouped by {}, so it is unknown which group has this {}. Select by one of those tags.",
+            grouped.join(" and "),
+            ungrouped.join(" and ")
+        );
+        step(Stage::Input, Some(Stop::Unknown), text)
+    })
+}
+
 /// The stop if other series keep the group alive, while those in question do not enter the task.
 fn before_shared_group(case: &Case<'_>) -> Option<Step> {
     let is_shared = case.at >= case.since && case.is_complete && !case.ungrouped_tags().is_empty();
@@ -181,7 +227,7 @@ fn before_shared_group(case: &Case<'_>) -> Option<Step> {
 }
 
 /// Follows the group through each alert node that has it.
-fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut Why) {
+fn follow_groups(case: &mut Case<'_>, catalog: &Catalog, now: Time, why: &mut Why) {
     why.notes.splice(..0, notes(case));
     let tags = case.group().into_iter().flat_map(|entry| entry.group.tags.iter());
     why.group = tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -195,7 +241,7 @@ fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut 
             why.steps.push(step(Stage::Task, None, format!("The alert with the condition {condition}:")));
         }
 
-        let (steps, alert) = follow(case, alerting, now);
+        let (steps, alert) = follow(case, catalog, now);
         why.steps.extend(steps);
         if why.alert.is_empty() {
             why.alert = alert;
@@ -205,7 +251,7 @@ fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut 
 }
 
 /// The steps, and the ID of the alert if it has fired.
-fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String) {
+fn follow(case: &Case<'_>, catalog: &Catalog, now: Time) -> (Vec<Step>, String) {
     let stopped = |step: Step| (vec![step], String::new());
     let is_alert = |node: &usize| case.task.graph.nodes[*node].downcast::<Alert>().is_some();
     let Some(alert) =
@@ -214,9 +260,10 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
         return stopped(step(Stage::Task, Some(Stop::NoReceiver), "The script has no alert node."));
     };
 
-    let records = Records::find(case, alerting, now);
+    let records = Records::find(case, catalog.alerting(), now);
+    let latest = Vec::from_iter(case.group().and_then(|group| values::latest(case, catalog, group)));
     if let Some(firing) = records.firing() {
-        return (records.steps(&firing), firing.id().to_owned());
+        return ([latest, records.steps(&firing)].concat(), firing.id().to_owned());
     }
 
     if case.at < case.since {
@@ -238,6 +285,7 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
     };
 
     let mut steps = vec![step(Stage::Input, None, "Its points reach the alert.")];
+    steps.extend(latest);
     match records.nearby().filter(|firing| !condition::was_pending_after(case, group, firing.time())) {
         Some(firing) => {
             steps.extend(records.steps(&firing));

@@ -64,6 +64,9 @@ impl Routes {
     /// The key of [`Self::urgency`] in the file.
     pub const URGENCY_KEY: &str = "default_urgency";
 
+    /// The key that selects the default titles of notifications.
+    pub const TITLES_KEY: &str = "default_titles";
+
     /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
     pub fn read(mut document: Value) -> (Routes, Findings) {
         let problems = Problems::default();
@@ -90,7 +93,16 @@ impl Routes {
             file.ignore(key, "it does not affect notifications");
         }
 
+        let has_message_titles = file.parsed(Routes::TITLES_KEY, |text| match text {
+            "labels" => Ok(false),
+            "message" => Ok(true),
+            _ => Err("expected labels or message".to_owned()),
+        });
+
         let mut library = templates::library();
+        if has_message_titles == Some(true) {
+            templates::add_message_titles(&mut library);
+        }
         for template in file.sections("templates") {
             if let Err(error) =
                 library.add(&template.required("file"), &template.text("text").unwrap_or_default())

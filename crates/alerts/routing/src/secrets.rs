@@ -98,7 +98,9 @@ pub fn for_alertmanager(document: &Value) -> Value {
     }
 
     if let Some(sections) = document.as_object_mut() {
-        sections.retain(|key, _| !["severities", "default_urgency", "templates"].contains(&key.as_str()));
+        sections.retain(|key, _| {
+            !["severities", "default_urgency", "default_titles", "templates"].contains(&key.as_str())
+        });
     }
     document
 }

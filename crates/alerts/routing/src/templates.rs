@@ -5,7 +5,8 @@ mod functions;
 use crate::{Notification, RoutedAlert};
 use alert_types::notification::Urgency;
 use functions::Arenas;
-use model::{TagSet, Time};
+use model::{Level, TagSet, Time};
+use std::cmp::Reverse;
 use std::sync::Arc;
 use template::{Element, Extension, JsonOutcome, Library, List, Map, Object, Slot, Value};
 
@@ -18,6 +19,25 @@ pub fn library() -> Library {
     library
 }
 
+/// Adds the definitions of `default_titles: message`.
+pub(crate) fn add_message_titles(library: &mut Library) {
+    library
+        .add("message_titles.tmpl", include_str!("templates/message_titles.tmpl"))
+        .expect("the built-in templates are valid");
+}
+
+/// The first line of the message of a notification's worst alert, and the number of other alerts with its status. Firing alerts
+/// come first.
+fn headline(notification: &Notification) -> (String, usize) {
+    let has_firing = notification.firing().next().is_some();
+    let all = notification.alerts.iter().map(|(_, alert)| alert);
+    let alerts: Vec<&RoutedAlert> = all.filter(|alert| alert.ends.is_none() == has_firing).collect();
+
+    let worst = alerts.iter().min_by_key(|alert| Reverse(alert.level)).filter(|_| !notification.is_received);
+    let message = worst.and_then(|alert| alert.annotations.get("summary")?.trim_start().lines().next());
+    (message.unwrap_or_default().to_owned(), alerts.len().saturating_sub(1))
+}
+
 /// The root object of a notification's templates.
 pub struct Data {
     receiver: String,
@@ -25,6 +45,9 @@ pub struct Data {
     reason: &'static str,
     is_received: bool,
     urgency: Urgency,
+    level: Level,
+    message: String,
+    other_alerts: usize,
     alerts: Alerts,
     firing: Alerts,
     resolved: Alerts,
@@ -46,6 +69,7 @@ impl Data {
         };
         let alerts: Vec<_> = notification.alerts.iter().map(view).collect();
         let (firing, resolved) = alerts.iter().cloned().partition(|view| view.alert.ends.is_none());
+        let (message, other_alerts) = headline(notification);
 
         Data {
             receiver: notification.receiver.to_string(),
@@ -53,6 +77,9 @@ impl Data {
             reason: notification.occasion.text(),
             is_received: notification.is_received,
             urgency: notification.urgency,
+            level: notification.level(),
+            message,
+            other_alerts,
             alerts: Alerts(alerts, Alerts::ALL),
             firing: Alerts(firing, Alerts::SOME),
             resolved: Alerts(resolved, Alerts::SOME),
@@ -89,6 +116,9 @@ impl Object for Data {
             "NotificationReason" => Value::from(self.reason),
             "FromPrometheus" => Value::Bool(self.is_received),
             "UrgencyByLevel" => Value::Bool(self.urgency == Urgency::Level),
+            "Level" => Value::from(self.level.name()),
+            "Message" => Value::from(self.message.as_str()),
+            "OtherAlerts" => Value::Int(self.other_alerts as i64),
             "GroupLabels" => Value::Map(&self.group_labels),
             "CommonLabels" => Value::Map(&self.common_labels),
             "CommonAnnotations" => Value::Map(&self.common_annotations),

@@ -33,6 +33,32 @@ fn a_notification_survives_the_outbox() {
 }
 
 #[test]
+fn default_titles_message_gives_a_task_its_message_and_the_color_of_its_level() {
+    let render = |titles: &str, notification: &Notification| {
+        let file = serde_json::json!({"default_titles": titles, "route": {"receiver": "a"}, "receivers": [{"name": "a"}]});
+        let library = routing::Routes::read(file).0.library;
+        let source = r#"{{ template "slack.default.title" . }}|{{ template "slack.default.color" . }}"#;
+        let template = Template::with_library(source, "t", &library).unwrap();
+        template.render_marked(&Data::new(notification, "")).unwrap().text().to_string()
+    };
+
+    let mut group = notification();
+    assert_eq!(render("labels", &group), "[FIRING:2] Down (db)|danger");
+    assert_eq!(render("message", &group), "a-is-down (and 1 more)|warning");
+    assert_eq!(
+        render("message", &Notification { is_received: true, ..group.clone() }),
+        "[FIRING:2] Down (db)|danger"
+    );
+
+    group.alerts[1].1.level = Level::Critical;
+    group.alerts[1].1.annotations = model::TagSet::new([("summary", "first line\nsecond line")]);
+    assert_eq!(render("message", &group), "first line (and 1 more)|danger");
+
+    group.alerts.drain(..2);
+    assert_eq!(render("message", &group), "[RESOLVED] c-is-down|good");
+}
+
+#[test]
 fn templates_render_as_in_alertmanager() {
     let library = std::sync::Arc::new(library());
     let data = Data::new(&notification(), "http://f");

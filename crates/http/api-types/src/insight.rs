@@ -1,4 +1,4 @@
-//! Why an alert did not fire, and which rules are noisy.
+//! What happened to an alert, why one did not fire, and which rules are noisy.
 
 use crate::values::*;
 use schemars::JsonSchema;
@@ -23,6 +23,8 @@ objects! {
         /// Limits of the answer, and hints.
         notes: Vec<String>,
     }
+    /// The ways of one host through all rules that watch it.
+    WhyAll { rules: Vec<Why>, notes: Vec<String>, }
     Step {
         stage: String as "Stage",
         stop: Option<String> as "Option<Stop>",
@@ -31,8 +33,41 @@ objects! {
         time: Option<String> as "Option<Time>",
     }
 
+    /// The occurrences of the alerts with one ID.
+    Timeline {
+        id: String,
+        /// How far back the server can see.
+        since: String as "Time",
+        total: usize as "u64",
+        /// The latest first.
+        occurrences: Vec<Occurrence>,
+    }
+    /// An alert from when it leaves OK until it is resolved.
+    Occurrence {
+        /// Empty if no task raised the alert.
+        task: String,
+        start: String as "Time",
+        /// Null if no recovery is recorded.
+        end: Option<String> as "Option<Time>",
+        /// The earliest first.
+        entries: Vec<TimelineEntry>,
+    }
+    TimelineEntry {
+        time: String as "Time",
+        kind: String as "EntryKind",
+        text: String,
+        /// The alert's new level.
+        level: Option<String> as "Option<Level>",
+        /// The name of the handler, the integration or the routed receiver.
+        receiver: Option<String>,
+        /// More than 1 for reminders and repeated events.
+        count: u32,
+        /// The time of the last of those.
+        last: Option<String> as "Option<Time>",
+    }
+
     NoiseReport {
-        /// Later than requested if the alert history does not reach back so far.
+        /// The start of an hour or, more than two days ago, of a day. Later than requested if the counts do not reach back so far.
         start: String as "Time",
         stop: String as "Time",
         rules: Vec<Noise>,
@@ -40,13 +75,13 @@ objects! {
         /// Limits of the counts.
         notes: Vec<String>,
     }
-    /// The level changes of a rule, or of one of its alerts.
+    /// The counts of a rule, or of one of its alerts.
     Noise {
         /// The task, or else the label `alertname`, or else the topic.
         rule: String,
         /// The alert's ID. Empty for a rule.
         id: String,
-        /// The changes that were sent to a receiver, or passed to the routing tree.
+        /// The notifications that receivers got, including reminders. One that lists several alerts of a rule counts once for it.
         notifications: u64,
         /// How often an alert began to fire.
         firings: u64,

@@ -144,6 +144,8 @@ objects! {
         suppressed: Vec<Suppressed>,
         /// Empty if no task raised the alert, or if the task is unknown.
         task: String,
+        /// With `current=true`, the message of its latest point, if that has made no event.
+        current_message: Option<String> as "Option<String>" omit "Option::is_none",
     }
     Alerts { total: usize as "u64", alerts: Vec<Alert>, }
     /// Deliveries that the handlers of a topic did not make.

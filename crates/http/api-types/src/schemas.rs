@@ -42,6 +42,8 @@ schemas! {
         replay_id: String,
         /// `warnings` also has the problems that take longer to find
         diagnose: bool,
+        /// Adds `current-message` to the first 1,000 alerts
+        current: bool,
         /// Forgets the state of all nodes
         reset: bool,
         /// `linearizable` knows all that was agreed on before the request

@@ -89,7 +89,11 @@ words! {
     Stage "lowercase" { Task Input Condition Delivery }
     Stop "kebab-case" {
         Disabled Failed Unknown NoPoints Filtered Waiting MissingField Error BelowThreshold Pending PendingReset Silenced Held
-        NoReceiver Refused Queued
+        NoReceiver Refused Queued TooShort Trial
+    }
+    EntryKind "kebab-case" {
+        Pending Fired Changed Escalated Resolved Held Released Waiting Delivered Withheld Summarized Failed Dropped NotSent
+        Acknowledged Unacknowledged Unknown
     }
     NoiseOrder "lowercase" { Notifications Flapping Brief }
     UserKind "lowercase" { Normal Admin }

@@ -3,7 +3,7 @@
 use crate::error::ApiError;
 use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
-use alert_types::{Ack, Change, Labels, LostDelivery};
+use alert_types::{Ack, Change, Labels, LostDelivery, Role};
 use alerting::groups::{Group, GroupName};
 use alerting::received::RECEIVED;
 use alerting::{Alert, Alerting};
@@ -119,6 +119,24 @@ impl<'c> MergedAlert<'c> {
 
     pub fn groups(&self) -> Vec<(GroupName, Group)> {
         self.routed().map(|(topic, alert)| groups_of(self.alerting, topic, alert)).unwrap_or_default()
+    }
+
+    /// Whether time intervals mute all of its routes.
+    pub fn is_muted(&self, now: Time) -> bool {
+        let groups = self.groups();
+        !groups.is_empty()
+            && groups.iter().all(|(_, group)| self.alerting.route_hold(&group.timing, now).is_some())
+    }
+
+    /// Whether its routes end at receivers without integrations, and no handler gets it either.
+    pub fn is_routed_to_nobody(&self) -> bool {
+        let has_handler = |topic: &Name| {
+            self.alerting.handlers(topic).iter().any(|handler| !matches!(handler.role, Role::Route))
+        };
+        let groups = self.groups();
+        !groups.is_empty()
+            && groups.iter().all(|((receiver, _), _)| !has_handler(receiver))
+            && self.records.iter().all(|(topic, _)| !has_handler(topic))
     }
 
     pub fn lost(&self) -> Vec<&'c LostDelivery> {

@@ -20,7 +20,7 @@ pub struct Format {
 pub const FIELDS: &str = "created dbrps dot error executing id last-enabled link modified script stats status template-id type vars";
 
 /// Farad's own fields, which lists have only on request.
-pub const EXTRA_FIELDS: &str = "placement node-errors";
+pub const EXTRA_FIELDS: &str = "placement node-errors warnings";
 
 /// A task in a list. Fields that are expensive to compute stay empty unless `wanted` accepts their name.
 pub fn listed(view: &TaskView, format: Format, wanted: impl Fn(&str) -> bool) -> Task {

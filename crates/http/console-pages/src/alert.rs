@@ -3,9 +3,10 @@
 use crate::alerts::{Alert, class, label};
 use crate::chart::{POINT_COUNT, figure};
 use crate::frame::choices;
-use crate::history::{Change, table};
 use crate::text::{moment, short, shown, span};
+use crate::timeline::timeline;
 use crate::url::{Query, page};
+use api_types::Timeline;
 use chart::Chart;
 use maud::{Markup, html};
 use model::{Level, Time};
@@ -38,7 +39,7 @@ pub struct Detail {
     pub pager_warnings: Vec<String>,
     pub silences: Vec<Silence>,
     pub receivers: Vec<Receiver>,
-    pub history: Vec<Change>,
+    pub timeline: Timeline,
     pub related: Vec<Alert>,
     pub may_act: bool,
 }
@@ -105,9 +106,9 @@ pub fn alert(detail: &Detail) -> Markup {
             section { (description(detail)) }
         }
         h2 { "Notifications" }
-        div { (receivers(&detail.receivers)) }
-        h2 { "History" }
-        div { (table(&detail.history)) }
+        div { (receivers(&detail.receivers, alert.level)) }
+        h2 { "Timeline" }
+        div { (timeline(&detail.timeline)) }
         @if !detail.related.is_empty() {
             h2 { "Related alerts" }
             ul.plain data-keyed {
@@ -217,9 +218,10 @@ fn description(detail: &Detail) -> Markup {
     }
 }
 
-fn receivers(receivers: &[Receiver]) -> Markup {
+fn receivers(receivers: &[Receiver], level: Level) -> Markup {
     html! {
-        @if receivers.is_empty() { p.empty { "No receiver gets this alert. " a href="/console/receivers" { "Add one" } } } @else {
+        @if receivers.is_empty() && level == Level::Ok { p.empty { "Nothing is pending. The timeline shows who was notified." } }
+        @else if receivers.is_empty() { p.empty { "No receiver gets this alert. " a href="/console/receivers" { "Add one" } } } @else {
             table.stack {
                 thead { tr { th { "Receiver" } th { "Last sent" } th { "Status" } } }
                 tbody { @for receiver in receivers { tr {

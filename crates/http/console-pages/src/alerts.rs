@@ -48,6 +48,8 @@ pub struct Group {
 pub struct Alert {
     pub topic: String,
     pub id: String,
+    /// Empty if no task raised it.
+    pub source: String,
     /// Set if another task uses the same ID in the topic.
     pub task: Option<String>,
     /// Identifies it and its level in a form.

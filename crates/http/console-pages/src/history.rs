@@ -45,7 +45,7 @@ pub fn history(history: &History) -> Markup {
     }
 }
 
-pub(crate) fn table(changes: &[Change]) -> Markup {
+fn table(changes: &[Change]) -> Markup {
     html! {
         @if changes.is_empty() { p.empty { "No level changes are recorded." } } @else {
             div.scroll role="region" aria-label="Changes" tabindex="0" {

@@ -28,6 +28,7 @@ pub mod task;
 pub mod tasks;
 pub mod template;
 pub mod text;
+mod timeline;
 pub mod trial;
 pub mod url;
 pub mod variable;

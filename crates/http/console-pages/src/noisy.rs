@@ -23,14 +23,14 @@ pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool
         p.path { a href="/console/history" { "History" } }
         h1 { "Noisy rules" }
         p.actions { "Period" (choices(query, &["noisy"], "last", &periods)) "Rank by" (choices(query, &["noisy"], "by", &orders)) }
-        @if report.rules.is_empty() { p.empty { "No alert has changed its level in this period." } } @else {
+        @if report.rules.is_empty() { p.empty { "No alert has fired or notified in this period." } } @else {
             h2 { "Rules" }
             (table("Rule", &report.rules, rule))
             h2 { "Alerts" }
             (table("Alert", &report.alerts, alert))
         }
         @for note in &report.notes { p.caution { (shown(note)) } }
-        p.meta { "Counted since " (timestamp(&report.start)) ", without reminders. An alert flaps if it fires within 30 minutes of its "
+        p.meta { "Counted since " (timestamp(&report.start)) ", with reminders. An alert flaps if it fires within 30 minutes of its "
             "recovery. A firing is brief if it ends within 10 minutes, unacknowledged." }
     }
 }

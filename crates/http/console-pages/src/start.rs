@@ -145,7 +145,7 @@ fn curl(start: &Start, (db, rp): (&str, &str), line: &str) -> String {
 
 fn send(start: &Start) -> Markup {
     let telegraf = format!(
-        "[[outputs.influxdb]]\n  urls = [\"{}\"]\n  database = \"telegraf\"\n  skip_database_creation = true\n",
+        "[[outputs.influxdb]]\n  urls = [\"{}\"]\n  database = \"telegraf\"\n  retention_policy = \"autogen\"\n  skip_database_creation = true\n",
         start.address
     );
 

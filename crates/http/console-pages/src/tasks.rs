@@ -27,7 +27,7 @@ pub struct Trend {
 pub struct Row {
     pub id: String,
     pub state: State,
-    /// Why it fails; empty if it runs, or is disabled.
+    /// Why it fails, or cannot notify anyone. Empty if it runs, or is disabled.
     pub error: String,
     pub trend: Trend,
 }
@@ -38,6 +38,8 @@ pub enum State {
     /// It is enabled, and does not run or fails on every point.
     Fails,
     Disabled,
+    /// It runs, but cannot notify anyone.
+    Warns,
 }
 
 impl State {
@@ -46,14 +48,15 @@ impl State {
             State::Runs => "running",
             State::Fails => "failed",
             State::Disabled => "disabled",
+            State::Warns => "warning",
         }
     }
 }
 
 pub struct Tasks {
     pub query: Query,
-    /// Tasks that pass the filter: running, failed, disabled.
-    pub counts: [usize; 3],
+    /// Tasks that pass the filter: running, failed, disabled, and those with a warning.
+    pub counts: [usize; 4],
     pub page: usize,
     pub shown: Vec<Row>,
     pub templates: Vec<String>,
@@ -112,8 +115,8 @@ impl Trend {
 }
 
 pub fn tasks(tasks: &Tasks) -> Markup {
-    let [running, failed, disabled] = tasks.counts;
-    let total = running + failed + disabled;
+    let [running, failed, disabled, warning] = tasks.counts;
+    let total = running + failed + disabled + warning;
     let query = &tasks.query;
     html! {
         div.heading {
@@ -122,7 +125,7 @@ pub fn tasks(tasks: &Tasks) -> Markup {
         }
         p.summary role="status" {
             (plural(total, "task"))
-            @for (count, state) in [(failed, State::Fails), (running, State::Runs), (disabled, State::Disabled)] {
+            @for (count, state) in [(failed, State::Fails), (warning, State::Warns), (running, State::Runs), (disabled, State::Disabled)] {
                 @if count > 0 { " · " a href=(query.with("state", state.name()).on(&["tasks"])) { (count) " " (state.name()) } }
             }
         }
@@ -159,12 +162,12 @@ fn row(task: &Row) -> Markup {
     html! {
         tr {
             th scope="row" { a href=(page(&["tasks", &task.id], &[])) { (shown(&task.id)) } }
-            td { (state(task.state)) @if !task.error.is_empty() { " " span.error { (short(&task.error, 120)) } } }
+            td { (state(task.state)) @if !task.error.is_empty() { " " span.error { (short(&task.error, 240)) } } }
             td.number data-label="Points/s" {
                 @match task.trend.rate() {
                     _ if task.state == State::Disabled => {},
                     Some(rate) => (rate),
-                    None if task.state == State::Runs => span.meta { "measuring" },
+                    None if task.state != State::Fails => span.meta { "measuring" },
                     None => {},
                 }
             }

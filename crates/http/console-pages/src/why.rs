@@ -2,15 +2,15 @@
 
 use crate::text::{short, shown, timestamp};
 use crate::url::{Query, page};
-use api_types::{Step, Why};
+use api_types::{Step, Why, WhyAll};
 use maud::{Markup, html};
 
 pub struct Question {
     /// `task`, the matchers `q`, and `at`.
     pub query: Query,
     pub tasks: Vec<String>,
-    /// `None` until a task is chosen.
-    pub explanation: Option<Result<Why, String>>,
+    /// `None` until a task or tags are given.
+    pub explanation: Option<Result<WhyAll, String>>,
 }
 
 pub fn why(question: &Question) -> Markup {
@@ -19,7 +19,7 @@ pub fn why(question: &Question) -> Markup {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { "Why did it not fire?" }
         form.fields method="get" action="/console/why" { div.inline {
-            label { "Task" input name="task" required list="tasks" value=(query.get("task")) autocapitalize="off"; }
+            label { "Task" input name="task" placeholder="All tasks" list="tasks" value=(query.get("task")) autocapitalize="off"; }
             datalist #tasks { @for task in &question.tasks { option value=(task) {} } }
             label { "Tags" input name="q" size="28" value=(query.get("q")) placeholder="host=db1" autocapitalize="off"; }
             label { "Time" input name="at" size="18" value=(query.get("at")) placeholder="now, or 03:12, or 8h"; }
@@ -27,9 +27,12 @@ pub fn why(question: &Question) -> Markup {
             button.primary { "Explain" }
         } }
         @match &question.explanation {
-            None => p.meta { "Farad follows one host through the task, and names the first place where it stopped." },
+            None => p.meta { "Farad follows one host through a task or all of them, and names the first place where it stopped." },
             Some(Err(why)) => p.error role="alert" { (shown(why)) },
-            Some(Ok(why)) => (explanation(why)),
+            Some(Ok(all)) => {
+                @for why in &all.rules { (explanation(why)) }
+                @for note in &all.notes { p { (short(note, 600)) } }
+            },
         }
     }
 }

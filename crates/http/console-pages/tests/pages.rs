@@ -101,6 +101,21 @@ fn history() -> Markup {
     console_pages::history::history(&history)
 }
 
+fn timeline() -> api_types::Timeline {
+    let entry = api_types::TimelineEntry {
+        time: evil(),
+        kind: evil(),
+        text: evil(),
+        level: Some(evil()),
+        receiver: Some(evil()),
+        count: 2,
+        last: Some(evil()),
+    };
+    let occurrence =
+        api_types::Occurrence { task: evil(), start: evil(), end: Some(evil()), entries: vec![entry] };
+    api_types::Timeline { id: evil(), since: evil(), total: 2, occurrences: vec![occurrence] }
+}
+
 fn alert() -> Markup {
     let lines = vec![chart::Line { name: evil(), points: vec![(1, 1.0), (1_000_000_000, 2.0)] }];
     let topic = evil();
@@ -130,7 +145,7 @@ fn alert() -> Markup {
             until: 1,
         }],
         receivers: vec![console_pages::alert::Receiver { topic, handler, name, sent: None, status, error }],
-        history: vec![change()],
+        timeline: timeline(),
         related: vec![row()],
         may_act: true,
     });
@@ -145,7 +160,7 @@ fn trend() -> Trend {
 fn tasks() -> Markup {
     let row = Row { id: evil(), state: State::Fails, error: evil(), trend: trend() };
     let templates = vec![evil()];
-    let counts = [1, 2, 3];
+    let counts = [1, 2, 3, 4];
     let shown = vec![row];
 
     console_pages::tasks::tasks(&Tasks {
@@ -223,7 +238,7 @@ fn why() -> Markup {
     console_pages::why::why(&console_pages::why::Question {
         query: query(),
         tasks: vec![evil()],
-        explanation: Some(Ok(why)),
+        explanation: Some(Ok(api_types::WhyAll { rules: vec![why], notes: vec![evil()] })),
     })
 }
 

@@ -1,7 +1,7 @@
 //! Gathers the page of one alert.
 
-use super::firing::{FiringAlerts, TopicAlert, distinct, plain};
-use super::{Page, PageRequest, history, rule};
+use super::firing::{FiringAlerts, TopicAlert, distinct, plain, refresh};
+use super::{Page, PageRequest, rule};
 use alert_types::{LostDelivery, Role};
 use alerting::plan::Reason;
 use alerting::{Alerting, explain};
@@ -14,6 +14,7 @@ use catalog::Status;
 use console_pages::Place;
 use console_pages::alert::{Detail, Receiver, Silence};
 use http::Method;
+use insight::current::ShownAlerts;
 use insight::names;
 use model::{Event, Name, TagSet, Time};
 use serde_json::{Map, Value};
@@ -22,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const CHANGES_MAX: usize = 20;
+const OCCURRENCES_MAX: usize = 10;
 const RELATED_MAX: usize = 8;
 
 /// The member that has the chart may hang. A later update of the page then shows the chart.
@@ -32,10 +33,13 @@ pub async fn alert(server: &Arc<Server>, request: &PageRequest) -> Result<Page, 
     let topic = request.query.get("topic");
     let id = request.query.get("id");
     let permit = server.cpu.acquire().await;
+    let mut shown = ShownAlerts::default();
     let found = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let firing = FiringAlerts::new(server, &catalog);
-        firing.get(topic, id, request.query.get("task")).map(|found| detail(&firing, &found))
+        let found = firing.get(topic, id, request.query.get("task"))?;
+        shown.add(found.alert);
+        Some(detail(server, &firing, &found))
     });
 
     // A link in an old notification can outlive its alert.
@@ -43,8 +47,11 @@ pub async fn alert(server: &Arc<Server>, request: &PageRequest) -> Result<Page, 
         let search = format!("id={}", alert_types::labels::quoted(id));
         return Err(Reply::see_other(&console_pages::url::page(&["history"], &[("q", &search)])));
     };
-    detail.chart =
-        timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
+
+    let chart = timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id));
+    let (chart, current) = tokio::join!(chart, shown.fetch(&server.engine));
+    detail.chart = chart.ok().flatten();
+    refresh(&mut detail.alert, &current);
     detail.query = request.query.clone();
 
     detail.range = match (&detail.chart, request.query.get("range")) {
@@ -71,7 +78,7 @@ fn last(chart: &chart::Chart, nanos: i64) -> chart::Chart {
     chart
 }
 
-fn detail(firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Detail {
+fn detail(server: &Server, firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Detail {
     let catalog = firing.catalog;
     let now = firing.now;
     let merged = firing.merged(found);
@@ -104,11 +111,7 @@ fn detail(firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Detail {
         pager_warnings: acknowledgement_warnings(&merged).into_iter().collect(),
         silences: merged.silences(now).iter().filter_map(silence).collect(),
         receivers: receivers(&merged, now),
-        history: found
-            .changes()
-            .take(CHANGES_MAX)
-            .map(|(number, change)| history::row(catalog, number, change))
-            .collect(),
+        timeline: insight::timeline(&server.engine, catalog, &state.id, &source.task, OCCURRENCES_MAX),
         related: related(firing, found),
         ..Detail::default()
     }

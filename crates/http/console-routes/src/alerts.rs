@@ -1,6 +1,6 @@
 //! The alert list, and the actions on alerts.
 
-use super::firing::{FiringAlerts, TopicAlert, distinct};
+use super::firing::{FiringAlerts, TopicAlert, distinct, refresh};
 use super::form::{Submission, back};
 use super::search::Search;
 use super::{Page, PageRequest};
@@ -15,6 +15,7 @@ use console_pages::Place;
 use console_pages::alerts::{Alert, Alerts, Group, LENGTH};
 use hashbrown::HashMap;
 use http::Method;
+use insight::current::ShownAlerts;
 use model::{Level, Name, Time};
 use serde::Deserialize;
 use std::cmp::Reverse;
@@ -32,13 +33,20 @@ type Urgency = (bool, Reverse<Level>, Reverse<Time>);
 
 pub async fn alerts(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let permit = server.cpu.acquire().await;
-    let mut alerts =
-        permit.run(|| list(&FiringAlerts::new(server, &server.engine.catalog_in_turn()), request));
+    let mut shown = ShownAlerts::default();
+    let mut alerts = permit
+        .run(|| list(&FiringAlerts::new(server, &server.engine.catalog_in_turn()), request, &mut shown));
+
+    let current = shown.fetch(&server.engine).await;
+    for row in alerts.groups.iter_mut().flat_map(|group| &mut group.shown) {
+        refresh(row, &current);
+    }
+
     alerts.may_act = request.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, "Alerts", console_pages::alerts::alerts(&alerts)).live())
 }
 
-fn list(firing: &FiringAlerts<'_>, request: &PageRequest) -> Alerts {
+fn list(firing: &FiringAlerts<'_>, request: &PageRequest, on_display: &mut ShownAlerts) -> Alerts {
     let search = Search::of(&request.query);
     let by = request.query.get("by");
     let hides = request.query.get("handled") == "hide";
@@ -104,11 +112,11 @@ fn list(firing: &FiringAlerts<'_>, request: &PageRequest) -> Alerts {
             (by, value) => (format!("{by}={value}"), format!("tag:{by}={}", quoted(value))),
         };
 
-        let row = |(urgency, found): &(Urgency, TopicAlert<'_>)| Alert {
-            is_handled: urgency.0,
-            ..firing.row(found)
-        };
-        let shown = all.iter().skip(rows.start).map(row).collect();
+        let mut shown = Vec::new();
+        for ((is_handled, ..), found) in all.iter().skip(rows.start) {
+            on_display.add(found.alert);
+            shown.push(Alert { is_handled: *is_handled, ..firing.row(found) });
+        }
         alerts.groups.push(Group { name, term, counts, shared, shown });
     }
 

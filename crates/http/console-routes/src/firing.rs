@@ -7,7 +7,7 @@ use api::Server;
 use api::merged_alerts::{MergeKey, MergedAlert};
 use catalog::Catalog;
 use hashbrown::HashSet;
-use insight::names::rule;
+use insight::current::CurrentMessages;
 use model::{Level, Name, Time};
 use serde_json::{Map, Value, json};
 
@@ -39,7 +39,7 @@ impl<'c> TopicAlert<'c> {
     }
 
     pub fn rule(&self) -> &'c str {
-        rule(&self.labels())
+        self.labels().rule()
     }
 
     pub fn subject(&self) -> Subject<'c> {
@@ -60,6 +60,13 @@ impl<'c> TopicAlert<'c> {
 pub fn distinct<'c>(all: impl Iterator<Item = TopicAlert<'c>>) -> impl Iterator<Item = TopicAlert<'c>> {
     let mut seen = HashSet::new();
     all.filter(move |found| !found.may_repeat || seen.insert(found.merge_key()))
+}
+
+/// Gives a row the message of its alert's latest point.
+pub fn refresh(row: &mut console_pages::alerts::Alert, current: &CurrentMessages) {
+    if let Some(message) = current.get(&row.source, &row.id) {
+        row.message = message.to_owned();
+    }
 }
 
 /// A JSON value as text: a string without its quotes.
@@ -172,12 +179,15 @@ impl<'c> FiringAlerts<'c> {
             ("Acknowledged", alert.ack().is_some()),
             ("Silenced", !alert.silences(self.now).is_empty()),
             ("Inhibited", alert.is_inhibited(self.now)),
+            ("Muted", alert.is_muted(self.now)),
+            ("No receiver", state.level != Level::Ok && alert.is_routed_to_nobody()),
         ];
 
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
         console_pages::alerts::Alert {
             topic: found.topic.to_string(),
             id: state.id.clone(),
+            source: source.task.to_string(),
             task: shares_id.then(|| source.task.to_string()),
             key: json!([state.id, state.level.name(), alert.topics(), source.task]).to_string(),
             level: state.level,

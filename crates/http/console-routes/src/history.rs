@@ -42,7 +42,7 @@ pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page
     Ok(Page::new(Place::History, "History", console_pages::history::history(&history)).live())
 }
 
-pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
+fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
     let lost = catalog.history().lost(number).iter();
     let name = |lost: &alert_types::LostDelivery| {
         insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler)

@@ -3,7 +3,6 @@
 use alert_types::Labels;
 use alert_types::labels::{Matcher, operator, quoted, write};
 use console_pages::url::Query;
-use insight::names::rule;
 use model::Level;
 use regex::{Regex, RegexBuilder};
 
@@ -75,9 +74,9 @@ impl Term {
         match self {
             Term::Label(matcher) => matcher.matches(labels),
             Term::Rule(matcher) => {
-                matcher.matches_value(labels.tags.get(RULE).unwrap_or_else(|| rule(labels)))
+                matcher.matches_value(labels.tags.get(RULE).unwrap_or_else(|| labels.rule()))
             }
-            Term::Text(text) => [*message, labels.id, rule(labels)]
+            Term::Text(text) => [*message, labels.id, labels.rule()]
                 .into_iter()
                 .chain(labels.tags.iter().map(|(_, value)| value))
                 .any(|value| text.is_match(value)),

@@ -32,6 +32,15 @@ fn state(view: &TaskView) -> State {
     }
 }
 
+/// The state in a list, and what is wrong. `diagnoses` are those of the task.
+fn health(view: &TaskView, diagnoses: Vec<String>) -> (State, String) {
+    match (state(view), diagnoses.into_iter().next()) {
+        (State::Disabled, _) => (State::Disabled, String::new()),
+        (State::Runs, Some(diagnosis)) => (State::Warns, diagnosis),
+        (state, _) => (state, view.error()),
+    }
+}
+
 /// The ids of the enabled tasks that do not run, or that fail on every point.
 pub async fn failing(server: &Server) -> Vec<String> {
     let views = server.engine.task_views().await;
@@ -49,27 +58,30 @@ fn trend(samples: Option<&Samples>) -> Trend {
 }
 
 pub async fn tasks(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
-    let views = server.engine.task_views().await;
+    let (views, writes) = tokio::join!(server.engine.task_views(), server.engine.writes());
     let name = request.query.get("q");
     let wanted = request.query.get("state");
     let page = request.page();
-    let mut found: Vec<(State, &TaskView)> = views.iter().map(|view| (state(view), view)).collect();
-    found
-        .retain(|(state, view)| view.task.id.contains(name) && (wanted.is_empty() || wanted == state.name()));
 
-    // Those that fail come first. The others keep the order of their names.
-    found.sort_by_key(|(state, _)| *state != State::Fails);
-    let count = |wanted: State| found.iter().filter(|(state, _)| *state == wanted).count();
-    let counts = [State::Runs, State::Fails, State::Disabled].map(count);
+    let mut found: Vec<((State, String), &TaskView)> = server.cpu.acquire().await.run(|| {
+        let named = views.iter().filter(|view| view.task.id.contains(name));
+        named.map(|view| (health(view, server.engine.diagnose_with(view, &writes)), view)).collect()
+    });
+    found.retain(|((state, _), _)| wanted.is_empty() || wanted == state.name());
+
+    // Those that fail come first, and then those with a warning. The others keep the order of their names.
+    found.sort_by_key(|((state, _), _)| (*state != State::Fails, *state != State::Warns));
+    let count = |wanted: State| found.iter().filter(|((state, _), _)| *state == wanted).count();
+    let counts = [State::Runs, State::Fails, State::Disabled, State::Warns].map(count);
     let length = console_pages::tasks::LENGTH;
     let shown: Vec<_> = found.into_iter().skip((page - 1) * length).take(length).collect();
     let ids: Vec<String> = shown.iter().map(|(_, view)| view.task.id.to_string()).collect();
     let trends = server.engine.trends(&ids).await;
 
-    let row = |(state, view): &(State, &TaskView)| Row {
+    let row = |((state, error), view): &((State, String), &TaskView)| Row {
         id: view.task.id.to_string(),
         state: *state,
-        error: if *state == State::Disabled { String::new() } else { view.error() },
+        error: error.clone(),
         trend: trend(trends.get(&*view.task.id)),
     };
     let shown = shown.iter().map(row).collect();

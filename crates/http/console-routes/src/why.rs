@@ -2,6 +2,7 @@
 
 use super::{Page, PageRequest, search};
 use api::{ApiError, Server};
+use api_types::WhyAll;
 use console_pages::Place;
 use console_pages::why::Question;
 use jiff::tz::TimeZone;
@@ -15,10 +16,18 @@ pub async fn why(server: &Server, request: &PageRequest) -> Page {
     let explain = async || -> Result<_, ApiError> {
         let zone = TimeZone::get(query.get("zone")).unwrap_or(TimeZone::UTC);
         let matchers: Vec<String> = search::split(query.get("q")).into_iter().map(str::to_owned).collect();
-        Ok(insight::why(&server.engine, task, &matchers, api::fields::past(query.get("at"), zone)?).await?)
+        let at = api::fields::past(query.get("at"), zone)?;
+        if task.is_empty() {
+            return Ok(insight::why_all(&server.engine, &matchers, at).await?);
+        }
+        Ok(WhyAll {
+            rules: vec![insight::why(&server.engine, task, &matchers, at).await?],
+            notes: Vec::new(),
+        })
     };
-    let explanation =
-        if task.is_empty() { None } else { Some(explain().await.map_err(|error| error.to_string())) };
+
+    let is_asked = !task.is_empty() || !query.get("q").trim().is_empty();
+    let explanation = if is_asked { Some(explain().await.map_err(|error| error.to_string())) } else { None };
 
     let tasks =
         server.engine.catalog().tasks().take(SUGGESTIONS_MAX).map(|task| task.id.to_string()).collect();

@@ -104,7 +104,7 @@ impl Catalog {
             Command::DeliveredAt { ids, member, now } => state.delivered(ids, *member, *now),
             Command::DeliveredLate { deliveries } => state.delivered_late(deliveries),
             Command::DeliveryFailed { id, attempts, next_at, error } => {
-                state.outbox.failed(*id, *attempts, *next_at, error)
+                state.delivery_failed(*id, *attempts, *next_at, error)
             }
             Command::DropDelivery { id, reason } => return dropped(state.drop_delivery(*id, *reason, None)),
             Command::GiveUp { id, reason, error } => {
@@ -130,7 +130,7 @@ impl Catalog {
                 state.acknowledge(alerts, author, comment, *now)?
             }
             Command::Unacknowledge { alerts } => state.unacknowledge(alerts),
-            Command::UnacknowledgeSelected { alerts } => state.unacknowledge_selected(alerts),
+            Command::UnacknowledgeSelected { alerts, now } => state.unacknowledge_selected(alerts, *now),
 
             // These were proposed just before the version rose. A rejoin starts again.
             Command::FlushGroups { .. } | Command::CloseWindow { .. } => {}

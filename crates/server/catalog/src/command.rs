@@ -540,6 +540,7 @@ pub enum Command {
     /// Like [`Command::Unacknowledge`], but leaves the alerts of other tasks with these IDs. Needs cluster version 5.
     UnacknowledgeSelected {
         alerts: Vec<SelectedAlert>,
+        now: Time,
     },
     /// Sets a member's memory for alerts, and evicts the recovered alerts that exceed the smallest limit. Replaces
     /// [`Command::ForgetAlerts`] from cluster version 5.

@@ -130,6 +130,11 @@ pub enum Key {
     Capacity,
     /// A [`Key::Reset`] for one task: topic, alert ID, task. From cluster version 5 on.
     TaskReset(Name, Name, Name),
+    /// The notes of the changes in a [`Key::History`]. From cluster version 5 on, like the keys below.
+    Notes(u64),
+    RuleTally(Name),
+    /// Rule and alert ID.
+    AlertTally(Name, Name),
 }
 
 impl Key {
@@ -188,6 +193,9 @@ impl Key {
             Key::Terms(shard) => put_shard(&mut out, b'^', *shard),
             Key::Trial => out.push(b'!'),
             Key::TaskReset(topic, id, task) => put(&mut out, b'&', &[topic, id, task]),
+            Key::Notes(block) => put_number(&mut out, b'$', *block),
+            Key::RuleTally(rule) => put(&mut out, b'(', &[rule]),
+            Key::AlertTally(rule, id) => put(&mut out, b')', &[rule, id]),
             Key::Capacity => out.push(b'%'),
             Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
@@ -319,6 +327,9 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'@' => Key::Locality,
         b'!' => Key::Trial,
         b'&' => Key::TaskReset(text(&mut rest)?, text(&mut rest)?, text(&mut rest)?),
+        b'$' => Key::Notes(u64::from_be_bytes(take(&mut rest)?)),
+        b'(' => Key::RuleTally(text(&mut rest)?),
+        b')' => Key::AlertTally(text(&mut rest)?, text(&mut rest)?),
         b'%' => Key::Capacity,
         b'#' => Key::History(u64::from_be_bytes(take(&mut rest)?)),
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
@@ -400,6 +411,9 @@ mod tests {
             Key::Lost(7),
             Key::Cause(7),
             Key::History(7),
+            Key::Notes(7),
+            Key::RuleTally("r".into()),
+            Key::AlertTally("r".into(), "e".into()),
             Key::Heard("t".into(), "e".into()),
             Key::User("a".into()),
             Key::SubscriptionKey,

@@ -111,6 +111,11 @@ impl Engine {
         Some(if deadline > now { deadline } else { now + member::leases::TERM_MAX })
     }
 
+    /// What the latest points of firing alerts would report.
+    pub async fn latest_values(&self, alerts: Vec<alerting::Alert>) -> alerting::plan::LatestValues {
+        member::latest::fetch(&self.host, &*self.membership, alerts).await
+    }
+
     /// Withdraws acknowledgements. Cluster version 4 withdraws those of all tasks that share an ID.
     pub async fn unacknowledge(
         &self,
@@ -118,7 +123,7 @@ impl Engine {
         user: Option<&User>,
     ) -> Result<(), TaskError> {
         let command = if self.catalog().has_version_5() {
-            Command::UnacknowledgeSelected { alerts: alerts.to_vec() }
+            Command::UnacknowledgeSelected { alerts: alerts.to_vec(), now: self.now() }
         } else {
             Command::Unacknowledge {
                 alerts: alerts.iter().map(|alert| (alert.topic.clone(), alert.id.clone())).collect(),

@@ -14,6 +14,7 @@ mod templates;
 mod view;
 
 pub use change::{NewTask, TaskChange};
+pub use diagnosis::{Writes, misplaced_sources};
 use limits::Failure;
 pub use reload::ReloadSummary;
 use replay::{specs, topics};

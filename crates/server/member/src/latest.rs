@@ -1,4 +1,4 @@
-//! Asks the shards for the current values of firing alerts, for reminders.
+//! Asks the shards for the current values of firing alerts, for reminders and lists.
 
 use crate::host::Host;
 use crate::host::queries::GetLatest;
@@ -16,7 +16,7 @@ use std::time::Duration;
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Leaves out the alerts whose records are current, and those whose shards do not respond in time.
-pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<Alert>) -> LatestValues {
+pub async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<Alert>) -> LatestValues {
     let mut ids = AlertIds::new();
     for alert in &alerts {
         ids.entry(alert.source.task.clone()).or_default().insert(alert.state.id.clone());

@@ -24,7 +24,7 @@ mod held_reports;
 pub mod host;
 mod intake;
 mod journal;
-mod latest;
+pub mod latest;
 pub mod leases;
 pub mod membership;
 pub mod notifier;

@@ -11,7 +11,7 @@ use pipeline::summary::{Activity, Hour, Readings, Record, Records, Summary};
 use pipeline::{Shard, Task};
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,8 @@ const WORKER_TIMEOUT: Duration = Duration::from_millis(900);
 #[derive(Clone, Serialize, Deserialize)]
 pub struct GetSummary {
     pub task: String,
-    /// A group must match those whose tags it has. A series must match all.
+    /// A group must match those whose tags it has. A series must match all. To explain, a group with other tags must have
+    /// such a series.
     pub matchers: Vec<String>,
     pub at: Time,
     pub purpose: Purpose,
@@ -197,6 +198,17 @@ struct Selection {
     matchers: Vec<(String, Matcher)>,
 }
 
+/// The values that each tag has in the matching series of a shard. They lead to the groups that lack a matcher's tag.
+type SeriesTags<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
+
+/// The groups of one node.
+#[derive(Clone, Copy)]
+struct Groups<'a> {
+    table: &'a GroupTable,
+    /// `None` if they do not decide.
+    series: Option<&'a SeriesTags<'a>>,
+}
+
 /// The tag that a matcher tests.
 pub fn tag_of(matcher: &Matcher) -> String {
     let name = matcher.parts().0;
@@ -208,21 +220,39 @@ impl Selection {
         self.matchers.iter().all(|(tag, matcher)| matcher.matches_value(tags.get(tag).unwrap_or_default()))
     }
 
-    fn has_group(&self, groups: &GroupTable, group: u32) -> bool {
-        let tags = |group| groups.get(group).tags;
-        let matches = |tags: TagSet| {
-            self.matchers
-                .iter()
-                .all(|(tag, matcher)| tags.get(tag).is_none_or(|value| matcher.matches_value(value)))
-        };
-        self.matchers.is_empty() || (group < groups.end() && matches(tags(group)))
+    fn has_group(&self, groups: Groups<'_>, group: u32) -> bool {
+        if self.matchers.is_empty() {
+            return true;
+        }
+        if group >= groups.table.end() {
+            return false;
+        }
+
+        let tags = groups.table.get(group).tags;
+        let mut lacks_tag = false;
+        for (tag, matcher) in &self.matchers {
+            match tags.get(tag) {
+                Some(value) if !matcher.matches_value(value) => return false,
+                Some(_) => {}
+                None => lacks_tag = true,
+            }
+        }
+
+        // Nodes can add tags that no series has.
+        let Some(series) = groups.series.filter(|_| lacks_tag) else { return true };
+        tags.iter()
+            .all(|(tag, value)| series.get(tag).map_or(!series.is_empty(), |values| values.contains(value)))
     }
 
     fn read(&self, shard: &Shard) -> TaskSummary {
         let mut found = TaskSummary { shards: 1, ..TaskSummary::default() };
         let Some(task) = shard.task(&self.request.task) else { return found };
         let latency = task.alert_lookback().1;
-        for (node, summary, groups) in shard.summaries(&self.request.task) {
+        let is_explaining = self.request.purpose == Purpose::Explain;
+        let series = if is_explaining { self.read_arrivals(shard, task, &mut found) } else { None };
+
+        for (node, summary, table) in shard.summaries(&self.request.task) {
+            let groups = Groups { table, series: series.as_ref() };
             match summary {
                 Summary::Output(records) => self.read_activity(node, records, groups, &mut found),
                 Summary::Alert(records) => {
@@ -231,10 +261,6 @@ impl Selection {
                 }
             }
         }
-
-        if self.request.purpose == Purpose::Explain {
-            self.read_arrivals(shard, task, &mut found);
-        }
         found
     }
 
@@ -242,7 +268,7 @@ impl Selection {
         &self,
         node: usize,
         records: &Records<T>,
-        groups: &GroupTable,
+        groups: Groups<'_>,
         found: &mut TaskSummary,
     ) {
         found.since = found.since.into_iter().chain(records.since()).min();
@@ -260,7 +286,7 @@ impl Selection {
         &self,
         node: usize,
         records: &Records<Readings>,
-        groups: &GroupTable,
+        groups: Groups<'_>,
         latency: i64,
     ) -> TaskSummary {
         let mut found = TaskSummary::default();
@@ -281,7 +307,7 @@ impl Selection {
         for (_, group, state, readings) in ranked {
             found.groups.push(GroupSummary {
                 node,
-                group: groups.get(group),
+                group: groups.table.get(group),
                 state,
                 readings: readings.clone(),
             });
@@ -289,9 +315,17 @@ impl Selection {
         found
     }
 
-    fn read_arrivals(&self, shard: &Shard, task: &Task, found: &mut TaskSummary) {
-        let Some(arrivals) = shard.arrivals() else { return };
-        found.is_partial |= arrivals.is_partial() && !task.sources.is_empty();
+    /// Returns the tags of the matching series, unless the task has none because it queries.
+    fn read_arrivals<'a>(
+        &self,
+        shard: &'a Shard,
+        task: &Task,
+        found: &mut TaskSummary,
+    ) -> Option<SeriesTags<'a>> {
+        let arrivals = shard.arrivals().filter(|_| !task.sources.is_empty())?;
+        found.is_partial |= arrivals.is_partial();
+
+        let mut tags = SeriesTags::new();
         for source in &task.sources {
             let arrived = found.arrived.entry(source.node).or_default();
             for (number, activity) in arrivals.iter().filter(|(number, _)| *number < shard.series().len()) {
@@ -301,9 +335,13 @@ impl Selection {
                     && self.has_series(&series.tags)
                 {
                     arrived.merge(activity);
+                    for (tag, value) in series.tags.iter().filter(|_| !self.matchers.is_empty()) {
+                        tags.entry(tag).or_default().insert(value);
+                    }
                 }
             }
         }
+        Some(tags)
     }
 }
 

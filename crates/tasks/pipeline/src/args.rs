@@ -230,10 +230,11 @@ impl Args<'_> {
     }
 }
 
-/// A hint for a duration without a unit or in quotes, otherwise nothing.
+/// A hint for a duration without a unit or in quotes, and for an integer in place of a float. Otherwise nothing.
 fn unit_hint<T: Arg>(value: &Value) -> String {
     match value {
         Value::Int(n) if T::GO == Duration::GO => format!("; a duration has a unit: {n}s"),
+        Value::Int(n) if T::GO == f64::GO => format!("; a float has a decimal point: {n}.0"),
         Value::String(text) if T::GO == Duration::GO && is_duration(text) => {
             format!("; a duration has no quotes: {text}")
         }

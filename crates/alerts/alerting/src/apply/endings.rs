@@ -8,6 +8,7 @@ use crate::resets::Reset;
 use crate::scripts::{DELETED, task_of_topic};
 use crate::{Alert, AlertKey, Alerting, Error, Topic, received};
 use alert_types::Delivery;
+use alert_types::notes::{Ending, Fact};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,10 +64,13 @@ impl Alerting {
             let event = received::event(state, alert.level(), alert.tags.clone(), Vec::new());
             published.append(self.end(
                 &alert,
-                Event { topics, task: alert.source.task.clone(), ..event },
+                Event { topics: topics.clone(), task: alert.source.task.clone(), ..event },
                 Origin::Ended,
                 context,
             ));
+
+            let ending = Fact::Ended(Ending::ByUser);
+            self.note_alert(&topics[0], &alert.state.id, &alert.source.task, context.now, ending);
         }
 
         self.remove_left_topics();

@@ -80,7 +80,7 @@ impl Alerting {
                     task: Some(task.clone()),
                     level,
                 });
-                self.unacknowledge_selected(&Vec::from_iter(copies));
+                self.unacknowledge_selected(&Vec::from_iter(copies), self.clock);
             }
         } else if self.topics.level(&escalate.topic, step.id) == level && step.before != level {
             self.unacknowledge(&Vec::from_iter(topics.map(|topic| (topic, step.id.clone()))));

@@ -156,7 +156,7 @@ impl Alerting {
         let mut publication =
             Publication { event, alert, allocation, reached: Vec::new(), deliveries: Vec::new() };
         let topics = self.spread(&mut publication, reason);
-        self.note_change(event, reason, &topics);
+        self.note_change(event, &publication.alert, reason, &topics);
         self.enqueue(event, publication.deliveries);
         self.observe(event, self.clock);
 

@@ -4,7 +4,7 @@ use super::{Disposition, TopicDecision, Verdict};
 use crate::log::GroupKey;
 use crate::outbox::DroppedDelivery;
 use crate::results::Content;
-use crate::{Alerting, Hold};
+use crate::{Alert, Alerting, Hold};
 use alert_types::history::MESSAGE_BYTES_MAX;
 use alert_types::{Cause, Change, DropReason, LostDelivery, clip};
 use model::{Event, Level, Name, Time};
@@ -19,7 +19,13 @@ fn notified(decision: &TopicDecision) -> impl Iterator<Item = Name> {
 }
 
 impl Alerting {
-    pub(super) fn note_change(&mut self, event: &Event, reason: Disposition, topics: &[TopicDecision]) {
+    pub(super) fn note_change(
+        &mut self,
+        event: &Event,
+        alert: &Alert,
+        reason: Disposition,
+        topics: &[TopicDecision],
+    ) {
         let state = &event.state;
         // Another task's alert with this ID may have given the topic the level already.
         let own_change = |topic: &Name| {
@@ -52,7 +58,7 @@ impl Alerting {
             _ => None,
         });
 
-        self.history.push(Change {
+        let change = Change {
             id: self.topics.shared_id(&first.topic, &state.id),
             topics: changed().map(|topic| topic.topic.clone()).collect(),
             task: event.task.clone(),
@@ -64,11 +70,16 @@ impl Alerting {
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),
             silence: silence.unwrap_or_default(),
             inhibited: reason == Disposition::Inhibited,
-        });
+        };
+        self.begin_tallies();
+        self.history.push(change);
 
         let handlers = topics.iter().flat_map(|topic| notified(topic).map(|id| (topic.topic.clone(), id)));
         let number = self.history.iter().next().map_or(0, |(number, _)| number);
         self.history.put_cause(number, Cause::of(event, handlers.collect()));
+        if self.has_version_5 {
+            self.begin_notes(number, alert, topics);
+        }
     }
 
     /// Notes that a handler got a level some time after it changed.

@@ -3,6 +3,7 @@
 use crate::log::fingerprint;
 use crate::record::SelectedAlert;
 use crate::{Alert, Alerting, Error, Hold};
+use alert_types::notes::{Fact, clipped};
 use alert_types::{Ack, EventKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
@@ -77,6 +78,9 @@ impl Alerting {
 
             for task in tasks.iter() {
                 self.history.acknowledge(id, topic, task, *level);
+                let fact =
+                    Fact::Acknowledged { author: clipped(&ack.author), comment: clipped(&ack.comment) };
+                self.note_alert(topic, id, task, now, fact);
             }
         }
         Ok(())
@@ -115,16 +119,21 @@ impl Alerting {
     }
 
     /// Ignores the selected levels, because an acknowledgement follows its alert down.
-    pub fn unacknowledge_selected(&mut self, selected: &[SelectedAlert]) {
+    pub fn unacknowledge_selected(&mut self, selected: &[SelectedAlert], now: Time) {
         for SelectedAlert { topic, id, task, .. } in selected {
+            let is_selected = |alert: &Alert| task.as_ref().is_none_or(|task| *task == alert.source.task);
+            let mut tasks = Vec::new();
             self.edit_alerts(topic, id, |alerts| {
-                for alert in alerts
-                    .iter_mut()
-                    .filter(|alert| task.as_ref().is_none_or(|task| *task == alert.source.task))
-                {
-                    alert.ack = None;
+                for alert in alerts.iter_mut().filter(|alert| is_selected(alert)) {
+                    if alert.ack.take().is_some() {
+                        tasks.push(alert.source.task.clone());
+                    }
                 }
             });
+
+            for task in tasks.iter() {
+                self.note_alert(topic, id, task, now, Fact::Unacknowledged);
+            }
         }
     }
 

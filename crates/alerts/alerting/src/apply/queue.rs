@@ -4,6 +4,7 @@ use super::{ApplyContext, QueueChanges};
 use crate::log::{Failure, GroupKey, KnownLevel};
 use crate::outbox::DroppedDelivery;
 use crate::{Alert, Alerting, invariants};
+use alert_types::notes::Fact;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use model::{Event, Level};
 use std::collections::BTreeSet;
@@ -62,6 +63,9 @@ impl Alerting {
         }
 
         self.note_lost(&dropped);
+        self.note_event(&delivery, self.clock.max(delivery.next_at), |to| {
+            Fact::dropped(to, reason, &dropped.error)
+        });
         let Some(key) = self.key_of(&delivery) else { return Some(dropped) };
         if reason == DropReason::Refused {
             self.note_refusal(&key, &delivery, &dropped.error);

@@ -8,6 +8,7 @@ use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Comparison, Report};
 use crate::resets::Reset;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
+use alert_types::notes::Fact;
 use alert_types::{Delivery, EventKey, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
@@ -190,6 +191,7 @@ impl Alerting {
         if is_adopted {
             self.adopt_reported(topic, alert);
         }
+        self.note_alert(topic, &id, &alert.source.task, self.clock, Fact::Merged);
 
         // Each side has escalated only what it saw.
         let escalations =

@@ -7,6 +7,7 @@ use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
 use crate::subscription::DeliveryMode;
 use crate::{Alert, Alerting};
+use alert_types::notes::{Fact, clipped};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use model::{Event, Level, Name, Time};
 use std::sync::Arc;
@@ -24,6 +25,7 @@ impl Alerting {
         for id in ids {
             let Some(delivery) = self.outbox.delivery(id.0) else { continue };
             self.outbox.remove(*id);
+            self.note_delivered_event(&delivery, at);
             ends_script |= self.topics.get(&delivery.topic).is_some_and(|topic| topic.is_stopped());
 
             if let Some(key) = self.key_of(&delivery) {
@@ -35,6 +37,16 @@ impl Alerting {
         if ends_script {
             self.remove_left_topics();
         }
+    }
+
+    /// Notes an attempt that the sender retries. The command has no time of its own, so a note gets the latest one that is known.
+    pub fn delivery_failed(&mut self, id: DeliveryId, attempts: u32, next_at: Time, error: &str) {
+        if let Some(delivery) = self.outbox.delivery(id.0) {
+            self.note_event(&delivery, self.clock.max(delivery.next_at), |to| {
+                Fact::Failed(to, clipped(error))
+            });
+        }
+        self.outbox.failed(id, attempts, next_at, error);
     }
 
     /// Enters the delivery of a queued event in the log.
@@ -109,16 +121,23 @@ impl Alerting {
         self.clock = context.now;
         let mut published = QueueChanges::default();
         for PlanResult { key, at, outcome } in results {
-            if !self.log.receivers().contains_key(&key.receiver) {
-                continue;
-            }
-
+            let has_receiver = self.log.receivers().contains_key(&key.receiver);
             match outcome {
+                Outcome::Holds(changes) => {
+                    self.note_holds(changes);
+                    continue;
+                }
+                _ if !has_receiver => continue,
                 Outcome::Delivered(content) if self.trial.has_withheld(content.revision) => {}
                 Outcome::Delivered(content) => self.record_delivery(key, content, member, *at),
                 Outcome::Uncertain(content) if self.is_stale(key, content) && content.listing.is_none() => {}
                 Outcome::Uncertain(content) => self.record_doubt(key, content),
-                Outcome::Skipped(content) => self.record_skipped(key, content),
+                Outcome::Skipped(content) => {
+                    self.record_skipped(key, content);
+                    if content.listing.is_some() {
+                        self.note_plan(key, content, *at, Fact::Skipped);
+                    }
+                }
                 Outcome::Dropped(content, reason, error) => {
                     self.record_skipped(key, content);
                     self.log.edit(key, |entry| {
@@ -126,6 +145,7 @@ impl Alerting {
                         entry.failure = None;
                     });
                     self.note_lost_plan(key, content, *reason, error);
+                    self.note_plan(key, content, *at, |to| Fact::dropped(to, *reason, error));
                 }
                 Outcome::Forward(level) => published.append(self.forward(key, *level, context)),
                 Outcome::Escalate { task, level } => {
@@ -133,7 +153,10 @@ impl Alerting {
                 }
                 Outcome::Summarize(first) => published.append(self.summarize_from(*first, context)),
                 Outcome::Failing(failure) => {
-                    self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
+                    self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new));
+                    if let Some(failure) = failure {
+                        self.note_failing(key, &failure.error, *at);
+                    }
                 }
             }
             self.tidy(key);
@@ -152,6 +175,8 @@ impl Alerting {
         if last.is_some_and(|sent| sent.history == content.history) {
             return;
         }
+
+        self.note_delivered_plan(key, content, at);
 
         let time = last.map_or(content.time, |last| last.time.max(content.time));
         let mut sent = LastDelivery {

@@ -147,6 +147,8 @@ impl Alerting {
 
         if self.has_version_5 {
             self.rename_listed(from, to);
+            self.history.rename_task(from, to);
+            self.tallies.end_rule(from, Some(to));
         }
 
         self.resets.rename_task(from, to);
@@ -277,6 +279,10 @@ impl Alerting {
         let topics = &self.topics;
         let is_used =
             |task: &str| topics.has_firing(task) || !topics.names_with_prefix(&topic_prefix(task)).is_empty();
-        self.scripts.tasks.retain(|task, state| !is_gone(state) || is_used(task));
+        let unused = self.scripts.tasks.iter().filter(|(task, state)| is_gone(state) && !is_used(task));
+        for task in unused.map(|(task, _)| task.clone()).collect::<Vec<_>>() {
+            self.scripts.tasks.remove(&task);
+            self.tallies.end_rule(&task, None);
+        }
     }
 }

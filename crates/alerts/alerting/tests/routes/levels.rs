@@ -56,7 +56,7 @@ fn removing_an_acknowledgement_leaves_that_of_another_task_with_the_id() {
     for task in ["user", "iowait"] {
         story.report("a", Critical, |event| event.task = task.into());
     }
-    acknowledge(&mut story).apply(Command::UnacknowledgeSelected { alerts: selection(Some("user")) });
+    acknowledge(&mut story).apply(Command::UnacknowledgeSelected { alerts: selection(Some("user")), now: 0 });
 
     let alerts = story.member.catalog.alerting().topics.with_id("cpu", "a");
     assert_eq!(Vec::from_iter(alerts.iter().map(|alert| alert.ack.is_some())), [false, true]);

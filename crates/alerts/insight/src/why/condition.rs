@@ -1,6 +1,6 @@
 //! Explains how close a group came to firing.
 
-use super::{Case, step, timed_step};
+use super::{Case, step, timed_step, values};
 use crate::duration;
 use api_types::{Stage, Step, Stop};
 use engine::summaries::{GroupSummary, excess, hours_around};
@@ -46,10 +46,19 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
                 duration(held)
             ),
         };
-        return vec![timed_step(Stage::Condition, Some(Stop::Pending), since, text)];
+        let resets = earlier_resets(case, readings);
+        return vec![timed_step(Stage::Condition, Some(Stop::Pending), since, |time| text(time) + &resets)];
     }
 
+    let peaks = hours_around(readings, case.at).filter_map(|hour| hour.peak);
+    let rank = |peak: &Peak| excess(readings, peak.value, peak.threshold);
+    let peak = peaks.max_by(|a, b| rank(a).total_cmp(&rank(b)));
+
     if let Some(reset) = longest_reset(case, readings) {
+        if let Some(raised) = raised_threshold(case, node, readings, peak) {
+            return vec![Step { text: raised.text + &earlier_resets(case, readings), ..raised }];
+        }
+
         let held = duration(reset.end - reset.start);
         let text = |time: &str| format!("It was pending for {held} of {needed}, and was reset at {time}.");
         return vec![timed_step(Stage::Condition, Some(Stop::PendingReset), reset.end, text)];
@@ -62,9 +71,6 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
 
     let title = node.definition.traced().unwrap_or_default();
     let condition = of_node(node);
-    let peaks = hours_around(readings, case.at).filter_map(|hour| hour.peak);
-    let rank = |peak: &Peak| excess(readings, peak.value, peak.threshold);
-    let peak = peaks.max_by(|a, b| rank(a).total_cmp(&rank(b)));
 
     let mut steps = Vec::new();
     if lacks_value(case, readings) {
@@ -87,6 +93,33 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
     steps
 }
 
+/// A further sentence if pending periods were reset. They are not the stop, but show that the alert may never fire.
+fn earlier_resets(case: &Case<'_>, readings: &Readings) -> String {
+    let Some(reset) = longest_reset(case, readings) else { return String::new() };
+    format!(" It was pending before, for {} at most, and was reset.", duration(reset.end - reset.start))
+}
+
+/// The stop if even the worst value does not reach the present threshold, although it has reached an earlier one.
+fn raised_threshold(
+    case: &Case<'_>,
+    node: &GraphNode,
+    readings: &Readings,
+    peak: Option<Peak>,
+) -> Option<Step> {
+    let peak = peak.filter(|_| case.is_now)?;
+    let (before, now) = peak.threshold.zip(readings.threshold())?;
+    if before == now || excess(readings, peak.value, Some(now)) >= 0.0 {
+        return None;
+    }
+
+    let title = node.definition.traced().unwrap_or_default();
+    let [value, before, now] = [peak.value, before, now].map(|number| values::number(&title, number));
+    let text = format!(
+        "The threshold has changed from {before} to {now}, and the worst value of {title} was {value}."
+    );
+    Some(step(Stage::Condition, Some(Stop::BelowThreshold), text))
+}
+
 fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
     let hour = hours_around(readings, case.at).rfind(|hour| hour.start() <= case.at);
     hour.is_some_and(|hour| {
@@ -95,7 +128,7 @@ fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
 }
 
 fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
-    let number = |value: f32| chart::number(value.into(), chart::unit_of(title));
+    let number = |value: f32| values::number(title, value);
     let value = number(peak.value);
     let verb = if readings.is_falling { "fell to" } else { "peaked at" };
     let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);

@@ -2,6 +2,7 @@
 
 use super::{Case, step, timed_step};
 use crate::names;
+use crate::timeline::facts;
 use alert_types::{Change, LostDelivery, ReceiverKind, Role};
 use alerting::explain::{AlertExplanation, ReceiverExplanation};
 use alerting::plan::Reason;
@@ -172,47 +173,28 @@ impl<'a> Records<'a> {
     }
 
     fn past_steps(&self, number: u64, change: &Change) -> Vec<Step> {
-        let history = &self.alerting.history;
         let mut steps = Vec::new();
-        if change.inhibited {
-            steps.push(step(Stage::Delivery, Some(Stop::Held), "Another alert inhibited it."));
-        } else if !change.silence.is_empty() {
-            steps.push(self.silenced(&change.silence, "It was held"));
+        for finding in facts::findings(self.alerting, number, change, self.now) {
+            let step = match finding.at.filter(|_| finding.stop.is_none()) {
+                Some(at) => {
+                    timed_step(Stage::Delivery, None, at, |time| match finding.text.strip_suffix('.') {
+                        Some(sentence) => format!("{sentence} at {time}."),
+                        None => format!("{} ({time})", finding.text),
+                    })
+                }
+                None => step(Stage::Delivery, finding.stop, finding.text),
+            };
+            push_unique(&mut steps, step);
         }
-
-        let was_held = !steps.is_empty();
-        let lost = history.lost(number);
-        steps.extend(lost.iter().map(|lost| self.lost(lost)));
 
         let explained = self.alerting.explain(&change.id, self.now);
-        for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
-            if lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
-                continue;
-            }
-
-            let name = names::receiver(self.alerting, topic, handler);
-            let mut receivers = explained.iter().flat_map(|explanation| &explanation.receivers);
-            let receiver =
-                receivers.find(|receiver| (&receiver.topic, &receiver.handler.spec.id) == (topic, handler));
-            if let Some(receiver) = receiver
-                && receiver.sent.is_none_or(|sent| sent.at < change.time)
-                && let Some(error) = pending_error(receiver)
+        let queued: Vec<_> = self.alerting.history.sent_to(number).collect();
+        for receiver in explained.iter().flat_map(|explanation| &explanation.receivers) {
+            if queued.contains(&&(receiver.topic.clone(), receiver.handler.spec.id.clone()))
+                && let Some(summary) = self.summary_step(receiver)
             {
-                steps.push(retried(&name, error));
-            } else {
-                let when = if was_held { " later" } else { "" };
-                steps.push(step(Stage::Delivery, None, format!("It was sent{when} to {name}.")));
+                push_unique(&mut steps, summary);
             }
-            steps.extend(receiver.and_then(|receiver| self.summary_step(receiver)));
-        }
-
-        if !was_held && change.topics.iter().any(|topic| names::is_routed(self.alerting, topic)) {
-            let text = "Its topic goes to the routing tree, which sends alerts that outlast group_wait, unless they are muted or inhibited.";
-            steps.push(step(Stage::Delivery, None, text));
-        }
-
-        if steps.is_empty() {
-            steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), "No receiver got it."));
         }
         steps
     }
@@ -316,6 +298,13 @@ impl<'a> Records<'a> {
             && sent.level == alert.level()
             && !receiver.is_behind
         {
+            if self.alerting.trial.is_running() {
+                return step(
+                    Stage::Delivery,
+                    Some(Stop::Trial),
+                    format!("The trial withheld it from {name}."),
+                );
+            }
             return timed_step(Stage::Delivery, None, sent.at, |time| {
                 format!("It was delivered to {name} at {time}.")
             });
@@ -391,12 +380,9 @@ impl<'a> Records<'a> {
     }
 
     fn silenced(&self, id: &str, what: &str) -> Step {
-        let mut text = format!("{what} by the silence {id}");
-        if let Some(spec) = self.alerting.holds.silences.get(id).map(|silence| &silence.spec) {
-            let details = [spec.matchers.join(" "), spec.author.clone(), spec.comment.clone()];
-            let details: Vec<String> = details.into_iter().filter(|detail| !detail.is_empty()).collect();
-            text += &format!(" ({})", details.join("; "));
-        }
-        step(Stage::Delivery, Some(Stop::Silenced), text + ".")
+        let spec = self.alerting.holds.silences.get(id).map(|silence| &silence.spec);
+        let details = spec.map(|spec| [spec.matchers.join(" "), spec.author.clone(), spec.comment.clone()]);
+        let silence = names::silence(id, details.unwrap_or_default().each_ref());
+        step(Stage::Delivery, Some(Stop::Silenced), format!("{what} by {silence}."))
     }
 }

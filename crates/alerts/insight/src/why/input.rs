@@ -129,6 +129,9 @@ impl<'a> Walk<'a> {
         let case = self.case;
 
         let stop = Some(Stop::NoPoints);
+        let has_deadman = case.task.graph.nodes.iter().any(|node| node.kind.name == "stats");
+        let advice =
+            if has_deadman { "A deadman reports only the hosts that it has seen. Check" } else { "Check" };
         match last_point(&self.arrived(source.node), case.at) {
             Some(last) => {
                 timed_step(Stage::Input, stop, last, |time| format!("No {what} have arrived since {time}."))
@@ -140,7 +143,7 @@ impl<'a> Walk<'a> {
             }
             None => timed_step(Stage::Input, stop, case.arrivals_since, |time| {
                 format!(
-                    "No {what} have arrived since the records began at {time}. Check the tags, the agent and its database."
+                    "No {what} have arrived since the records began at {time}. {advice} the tags, the agent and its database."
                 )
             }),
         }
@@ -188,13 +191,27 @@ impl<'a> Walk<'a> {
         let graph_node = self.node(node);
         match graph_node.kind.name {
             "query" | "queryFlux" => self.since(node, Stop::NoPoints, "The query returns no rows for it"),
-            "join" => self.since(node, Stop::Waiting, "|join() finds no match for its points"),
+            "join" => {
+                let text =
+                    "|join() needs equal timestamps, or a .tolerance(), and finds no match for its points";
+                self.since(node, Stop::Waiting, text)
+            }
             // These are the nodes of a deadman.
             "stats" | "derivative" if graph_node.span == Span::default() => {
                 self.since(node, Stop::Waiting, "The deadman has not watched it for a whole interval")
             }
             _ if graph_node.definition.is_stateful() => {
-                self.since(node, Stop::Waiting, &format!("{name} waits for more points, and emits nothing"))
+                let latency = self.case.task.alert_lookback().1;
+                let wait = if latency > 0 {
+                    format!(" for up to {}", crate::duration(latency))
+                } else {
+                    String::new()
+                };
+                self.since(
+                    node,
+                    Stop::Waiting,
+                    &format!("{name} waits for more points{wait}, and emits nothing"),
+                )
             }
             _ => {
                 let causes = "a field is missing, or none has arrived since the task started or the group was forgotten";

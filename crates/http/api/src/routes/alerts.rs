@@ -1,6 +1,6 @@
 //! Shows the alerts of all topics together, and acknowledges and resolves them.
 
-use crate::call::{Call, number};
+use crate::call::{Call, number, one_of};
 use crate::json::{pretty_list, rfc3339, strings};
 use crate::merged_alerts::{MergedAlert, Retry, find, matchers};
 use crate::pagers::acknowledgement_warnings;
@@ -10,6 +10,7 @@ use alert_types::Ack;
 use api_types::{Acknowledged, AcknowledgedAlerts, Acknowledgement, Suppressed};
 use bytes::Bytes;
 use catalog::Catalog;
+use insight::current::{CurrentMessages, ShownAlerts};
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,14 +53,32 @@ struct AlertView {
 
 /// GET /alerts
 pub async fn list(call: Call) -> Result<Reply, Reply> {
-    let write = |(total, alerts): (usize, Vec<AlertView>)| {
-        pretty_list(&json!({ "total": total }), "alerts", alerts.into_iter().map(AlertView::into_alert))
+    let mut asked = ShownAlerts::default();
+    if one_of(&call, "current", &["false", "true"])? == "true" {
+        let permit = call.server.cpu.acquire().await;
+        permit.run(|| page(&call, |_, alert| asked.add(alert.first())))?;
+    }
+    let current = asked.fetch(&call.server.engine).await;
+
+    let write = move |(total, alerts): (usize, Vec<AlertView>)| {
+        let alerts = alerts.into_iter().map(move |view| view.into_alert(&current));
+        pretty_list(&json!({ "total": total }), "alerts", alerts)
     };
     long_list(call, found, write).await
 }
 
 /// Returns the size of the requested page in bytes, the total number of matching alerts, and the page.
 fn found(call: &Call) -> Result<(usize, (usize, Vec<AlertView>)), Reply> {
+    let now = engine::clock::wall();
+    let (total, shown) = page(call, |catalog, alert| show(catalog, alert, now))?;
+    Ok((shown.iter().map(AlertView::bytes).sum(), (total, shown)))
+}
+
+/// The total number of matching alerts, and the requested page of them.
+fn page<T>(
+    call: &Call,
+    mut show: impl FnMut(&Catalog, &MergedAlert<'_>) -> T,
+) -> Result<(usize, Vec<T>), Reply> {
     let expressions: Vec<_> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
     let matchers = matchers(&expressions)?;
     let given = call.param("min-level");
@@ -67,13 +86,11 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<AlertView>)), Reply> {
     let min_level = if given.is_empty() { Level::Info } else { Level::parse(&given).ok_or_else(unknown)? };
     let offset = usize::try_from(number(call, "offset", 0)?).unwrap_or(0);
     let limit = limit(call)?;
-    let now = engine::clock::wall();
 
     let catalog = call.server.engine.catalog_in_turn();
     let found = find(&catalog, min_level, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
-    let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert, now));
-    let shown: Vec<AlertView> = shown.collect();
-    Ok((shown.iter().map(AlertView::bytes).sum(), (found.len(), shown)))
+    let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert));
+    Ok((found.len(), shown.collect()))
 }
 
 /// About how many bytes an alert takes in memory until it is sent.
@@ -133,8 +150,9 @@ impl AlertView {
             + self.suppressed.len() * (alert_types::silence::COMMENT_BYTES_MAX + 500)
     }
 
-    fn into_alert(self) -> api_types::Alert {
+    fn into_alert(self, current: &CurrentMessages) -> api_types::Alert {
         api_types::Alert {
+            current_message: current.get(&self.task, &self.state.id).map(str::to_owned),
             id: self.state.id.clone(),
             level: self.state.level.name().into(),
             message: self.state.message.clone(),

@@ -8,7 +8,7 @@ use crate::merged_alerts::{history_labels, matchers};
 use crate::query;
 use crate::reply::Reply;
 use alert_types::labels::Matcher;
-use alert_types::{Change, LostDelivery};
+use alert_types::{Change, Labels, LostDelivery};
 use alerting::Alerting;
 use model::{Name, Time};
 use serde_json::json;
@@ -35,12 +35,17 @@ impl Selection {
         Ok(Selection { matchers, start, stop: moment(&call.param("stop"), "stop")? })
     }
 
+    pub fn has_matchers(&self) -> bool {
+        !self.matchers.is_empty()
+    }
+
+    pub fn matches_labels(&self, labels: &Labels<'_>) -> bool {
+        self.matchers.iter().all(|matcher| matcher.matches(labels))
+    }
+
     /// Compares only the labels, not the time.
-    pub fn matches(&self, alerting: &Alerting, change: &Change) -> bool {
-        change.topics.iter().any(|topic: &Name| {
-            let labels = history_labels(alerting, topic, change);
-            self.matchers.iter().all(|matcher| matcher.matches(&labels))
-        })
+    fn matches(&self, alerting: &Alerting, change: &Change) -> bool {
+        change.topics.iter().any(|topic: &Name| self.matches_labels(&history_labels(alerting, topic, change)))
     }
 }
 

@@ -4,11 +4,13 @@ use crate::call::{Call, named, one_of};
 use crate::json::pieces::{Frame, pieces};
 use crate::json::strings;
 use crate::listing;
+use crate::query;
 use crate::reply::Reply;
 use crate::state::Server;
 use crate::task_json::{EXTRA_FIELDS, FIELDS, Format, listed, whole};
 use crate::task_request::{new_task, task_change};
 use bytes::Bytes;
+use engine::tasks::misplaced_sources;
 use engine::{ReloadSummary, TaskError, TaskView};
 use model::Row;
 use pipeline::graph::DotView;
@@ -19,12 +21,19 @@ const PREFIX: &str = "/kapacitor/v1/tasks/";
 /// GET /tasks
 pub async fn list(call: Call) -> Result<Reply, Reply> {
     let views = call.server.engine.task_views().await;
+    let engine = &call.server.engine;
+    let wants_warnings = query::all(call.query(), "fields").any(|field| field == "warnings");
+    let writes = if wants_warnings { Some(engine.writes().await) } else { None };
+
     let permit = call.server.cpu.acquire().await;
     let format = format(&call)?;
     permit.run(|| {
         let views = listing::page(&call, views, |view| &view.task.id)?;
         let fields = listing::fields(&call, FIELDS, EXTRA_FIELDS)?;
-        let tasks = views.map(|view| listed(&view, format, |name| fields.contains(&name)));
+        let tasks = views.map(|view| api_types::Task {
+            warnings: writes.as_ref().map(|writes| engine.diagnose_with(&view, writes)).unwrap_or_default(),
+            ..listed(&view, format, |name| fields.contains(&name))
+        });
         Ok(listing::reply("tasks", &fields, tasks))
     })
 }
@@ -131,7 +140,15 @@ async fn defined(server: &Server, id: &str) -> Result<Reply, Reply> {
     // It may have been deleted in the meantime.
     let view = server.engine.task(id).await.ok_or(TaskError::NoTask)?;
     let format = Format { raw: false, dot: DotView::Attributes };
-    Ok(server.cpu.acquire().await.run(|| Reply::object(whole(&server.engine, &view, format, Vec::new()))))
+
+    // The other members are asked only to confirm a suspicion, so that they do not slow every definition.
+    let engine = &server.engine;
+    let mut diagnoses = server.cpu.acquire().await.run(|| misplaced_sources(&view, &engine.local_ingress()));
+    if !diagnoses.is_empty() {
+        diagnoses = misplaced_sources(&view, &engine.ingress().await);
+    }
+
+    Ok(server.cpu.acquire().await.run(|| Reply::object(whole(engine, &view, format, diagnoses))))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use super::{Form, call, shows, text};
 use crate::fixture::Fixture;
 use serde_json::{Value, json};
 use test_support::http::{Response, Server};
-use test_support::until;
+use test_support::{until, until_async};
 
 /// Writes a point for each of the last twenty minutes. `line` gets their numbers.
 async fn write(server: &Fixture, line: impl Fn(i64) -> String) {
@@ -47,7 +47,7 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
         .await;
     let idle = |minute| [("web1", 1), ("web2", if minute > 11 { 5 } else { 50 }), ("web3", 1), ("web4", 80)];
     let line = |(host, idle): (&str, u32)| format!("cpu,cpu=cpu-total,host={host} usage_idle={idle}\n");
-    test_support::until_async("the table to be read", async || {
+    until_async("the table to be read", async || {
         server.post("/write?db=fleet", "cpu,cpu=cpu-total,host=web3 usage_idle=50 1").await;
         text(&server.get("/console/tasks/telegraf-cpu?q=host%3Dweb3").await).contains("99.5")
     })
@@ -102,7 +102,11 @@ async fn a_noisy_rule_is_found_and_tuned_in_its_script() {
     })
     .await;
 
-    let report = call(&server, "GET", "alerts/noisy?last=1h", Value::Null).await;
+    let report = until_async("the deliveries to be counted", async || {
+        let report = call(&server, "GET", "alerts/noisy?last=1h", Value::Null).await;
+        if report["rules"][0]["notifications"] == 11 { Ok(report) } else { Err(report) }
+    })
+    .await;
     let counts =
         |noise: &Value| ["notifications", "firings", "flapping", "brief"].map(|name| noise[name].as_u64());
     assert_eq!(counts(&report["rules"][0]), [11, 6, 4, 5].map(Some));

@@ -68,6 +68,8 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
         keys.extend([Key::Rejoining, Key::Fork]);
     }
 
+    let (rules, alerts) = state.tallies.take_changed();
+    keys.extend(rules.into_iter().map(Key::RuleTally).chain(alerts.into_iter().map(pair(Key::AlertTally))));
     keys.extend(state.trial.take_changed().then_some(Key::Trial));
     keys.extend(state.capacity.take_changed().then_some(Key::Capacity));
     keys
@@ -79,6 +81,8 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     let mut keys =
         vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork, Key::Trial];
     keys.push(Key::Capacity);
+    keys.extend(state.tallies.rules().keys().cloned().map(Key::RuleTally));
+    keys.extend(state.tallies.alerts().keys().cloned().map(pair(Key::AlertTally)));
     for (name, topic) in topics.iter() {
         keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
         keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
@@ -118,6 +122,8 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
         Key::Capacity => (*state.capacity != Capacity::default()).then(|| codec::encode(&*state.capacity)),
+        Key::RuleTally(rule) => state.tallies.rules().get(&rule).map(codec::encode),
+        Key::AlertTally(rule, id) => state.tallies.alerts().get(&(rule, id)).map(codec::encode),
         Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
         Key::Tree => {
             let tree =
@@ -168,6 +174,10 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
         Key::Capacity => *state.capacity.edit() = decode("the limits of alerts", value)?,
+        Key::RuleTally(rule) => state.tallies.put_rule(rule, decode("the counts of a rule", value)?),
+        Key::AlertTally(rule, id) => {
+            state.tallies.put_alert(rule, id, decode("the counts of an alert", value)?)
+        }
         Key::Trial => *state.trial.edit() = decode("the trial", value)?,
         Key::Tree => {
             let (tree, urgency): (Option<(String, bool)>, _) = decode("the routing tree", value)?;

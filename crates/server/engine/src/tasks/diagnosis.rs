@@ -10,6 +10,7 @@ use crate::engine::Engine;
 use alert_types::role::Role;
 use catalog::Catalog;
 use member::samples::{Measurement, Place};
+use member::task_stats::Ingress;
 use model::Name;
 use pipeline::Task;
 use pipeline::node::needs::Source;
@@ -19,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 struct Evidence<'a> {
     view: &'a TaskView,
     task: &'a Task,
-    arrivals: BTreeMap<Place, Measurement>,
+    arrivals: &'a BTreeMap<Place, Measurement>,
 }
 
 impl Evidence<'_> {
@@ -48,40 +49,64 @@ impl Evidence<'_> {
     }
 }
 
+/// What the members have seen of the writes.
+pub struct Writes {
+    ingress: Vec<Ingress>,
+    arrivals: BTreeMap<Place, Measurement>,
+}
+
+/// The `from` nodes that get no points because they read the wrong place. The task need not run yet.
+pub fn misplaced_sources(view: &TaskView, ingress: &[Ingress]) -> Vec<String> {
+    let Some(task) = view.built() else { return Vec::new() };
+    idle_sources(view, task).filter_map(|source| input::wrong_place(task, source, ingress)).collect()
+}
+
+fn idle_sources<'a>(view: &'a TaskView, task: &'a Task) -> impl Iterator<Item = &'a Source> {
+    task.sources.iter().filter(|source| !view.executing() || view.stats(task, source.node).emitted.get() == 0)
+}
+
+fn executing(view: &TaskView) -> Option<&Task> {
+    view.running.as_deref().filter(|_| view.executing())
+}
+
 impl Engine {
-    /// The `from` nodes that get no points because they read the wrong place. This is cheap for a task that gets points.
+    /// The [`misplaced_sources`] of a running task. This is cheap for one that gets points.
     pub async fn diagnose_sources(&self, view: &TaskView) -> Vec<String> {
-        if !view.executing() {
+        if executing(view).is_none_or(|task| idle_sources(view, task).next().is_none()) {
             return Vec::new();
         }
-        let Some(task) = view.running.as_ref() else { return Vec::new() };
-        let is_idle = |source: &&Source| view.stats(task, source.node).emitted.get() == 0;
-        let idle: Vec<&Source> = task.sources.iter().filter(is_idle).collect();
-        if idle.is_empty() {
-            return Vec::new();
-        }
-        let ingress = self.ingress().await;
-        idle.into_iter().filter_map(|source| input::wrong_place(task, source, &ingress)).collect()
+        misplaced_sources(view, &self.ingress().await)
+    }
+
+    /// Asks the other members once, for any number of calls to [`Self::diagnose_with`].
+    pub async fn writes(&self) -> Writes {
+        let (ingress, arrivals) = tokio::join!(self.ingress(), self.arrivals());
+        Writes { ingress, arrivals }
+    }
+
+    /// The diagnoses that are cheap enough for a list of all tasks.
+    pub fn diagnose_with(&self, view: &TaskView, writes: &Writes) -> Vec<String> {
+        let Some(task) = executing(view) else { return Vec::new() };
+        let evidence = Evidence { view, task, arrivals: &writes.arrivals };
+
+        let mut found = misplaced_sources(view, &writes.ingress);
+        found.extend(input::misspelled_references(&evidence));
+        found.extend(groups::absent_tags(&evidence));
+        found.extend(groups::unmatched_joins(&evidence));
+        found.extend(without_receiver(&self.catalog(), task));
+        found
     }
 
     /// All diagnoses. This asks the other members and the shards.
     pub async fn diagnose(&self, view: &TaskView) -> Vec<String> {
-        if !view.executing() {
-            return Vec::new();
-        }
-        let Some(task) = view.running.as_ref() else { return Vec::new() };
-        let mut found = self.diagnose_sources(view).await;
-        let evidence = Evidence { view, task, arrivals: self.arrivals().await };
-        found.extend(input::misspelled_references(&evidence));
-        found.extend(groups::absent_tags(&evidence));
-        found.extend(groups::unmatched_joins(&evidence));
+        let Some(task) = executing(view) else { return Vec::new() };
+        let mut found = self.diagnose_with(view, &self.writes().await);
 
         for node in groups::shared_alerts(task) {
             let (rows, _) = self.shown(&task.id, node).await;
             found.extend(rows.iter().flatten().find_map(|row| groups::conflict(&task.names[node], row)));
         }
 
-        found.extend(without_receiver(&self.catalog(), task));
         found.extend(self.unread_keys_of(task));
         found
     }

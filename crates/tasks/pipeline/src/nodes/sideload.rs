@@ -91,6 +91,20 @@ impl SideloadDefinition {
         })
     }
 
+    /// The places in which it looks for a point with these tags. Empty if they cannot be determined.
+    pub fn places(&self, tags: &TagSet) -> Vec<String> {
+        let order = resolve::templates(&self.order).unwrap_or_default();
+        resolve::places(&order, tags).unwrap_or_default()
+    }
+
+    pub fn default_number(&self, key: &str) -> Option<f64> {
+        match *self.fields.get(key)? {
+            tick::Value::Float(number) => Some(number),
+            tick::Value::Int(number) => Some(number as f64),
+            _ => None,
+        }
+    }
+
     /// The keys whose defaults are numbers.
     pub fn numeric_keys(&self) -> impl Iterator<Item = &str> {
         let is_number =

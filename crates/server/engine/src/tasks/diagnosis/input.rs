@@ -45,9 +45,15 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     if let Some(Ingress { db, rp, .. }) =
         candidates.max_by_key(|written| (has_measurement(written), is_similar(written)))
     {
-        let remedy = match rp.as_str() {
-            "" => "set default-retention-policy in the configuration, or have the writer name the policy",
-            _ => "add that database and retention policy to the task",
+        let remedy = match places.first() {
+            Some((read, _)) if places.iter().all(|(read, _)| **read != **db) => {
+                format!("add that database and retention policy to the task, which reads \"{read}\"")
+            }
+            _ if rp.is_empty() => {
+                "set default-retention-policy in the configuration, or have the writer name the policy"
+                    .to_owned()
+            }
+            _ => "add that database and retention policy to the task".to_owned(),
         };
         return Some(format!("{node} receives no points: they are written to \"{db}\".\"{rp}\"; {remedy}"));
     }

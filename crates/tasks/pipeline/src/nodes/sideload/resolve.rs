@@ -121,7 +121,7 @@ impl Memory {
 
 impl Rules {
     pub fn resolve(&self, content: &Content, tags: &TagSet) -> Resolution {
-        let order = match self.places(tags) {
+        let order = match places(&self.order, tags) {
             Ok(order) => order,
             Err(problem) => {
                 return Resolution { fields: Vec::new(), tags: tags.clone(), problems: vec![problem] };
@@ -151,18 +151,18 @@ impl Rules {
 
         Resolution { fields, tags: all, problems }
     }
+}
 
-    fn places(&self, tags: &TagSet) -> Result<Vec<String>, (NodeError, String)> {
-        let view = TagMap(tags);
-        let place = |template: &Template| {
-            let mut place = String::new();
-            template.render_value(TemplateValue::Map(&view), &mut place).map_err(|error| {
-                let mut pairs = String::new();
-                pair(&mut pairs, "order", template.source());
-                (NodeError::new("failed to evaluate order template", error), pairs)
-            })?;
-            Ok(place)
-        };
-        self.order.iter().map(place).collect()
-    }
+pub(super) fn places(order: &[Template], tags: &TagSet) -> Result<Vec<String>, (NodeError, String)> {
+    let view = TagMap(tags);
+    let place = |template: &Template| {
+        let mut place = String::new();
+        template.render_value(TemplateValue::Map(&view), &mut place).map_err(|error| {
+            let mut pairs = String::new();
+            pair(&mut pairs, "order", template.source());
+            (NodeError::new("failed to evaluate order template", error), pairs)
+        })?;
+        Ok(place)
+    };
+    order.iter().map(place).collect()
 }

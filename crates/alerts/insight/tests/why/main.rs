@@ -1,5 +1,7 @@
 //! Each cause of a missing notification is planted in a cluster, and every member names it.
 
+mod past;
+
 use engine::{InfluxClusters, Options};
 use futures::future::join_all;
 use influx::{Cluster, Settings};

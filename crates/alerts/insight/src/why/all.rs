@@ -1,0 +1,80 @@
+//! Asks `why` of all rules that watch a host.
+
+use super::{explain, suggest, tag_matchers};
+use api_types::WhyAll;
+use catalog::Status;
+use engine::{Engine, TaskError};
+use futures::StreamExt;
+use model::Time;
+
+/// Tasks that are explained at a time. Each asks all shards.
+const CONCURRENT_MAX: usize = 8;
+
+/// Tasks in which a similar value is sought.
+const SEARCHED_MAX: usize = 20;
+
+/// Disabled tasks that a note names.
+const NAMED_MAX: usize = 10;
+
+pub async fn why_all(engine: &Engine, matchers: &[String], at: Option<Time>) -> Result<WhyAll, TaskError> {
+    let parsed = tag_matchers(matchers)?;
+    if parsed.is_empty() {
+        return Err(TaskError::Invalid("give a task, or a matcher such as host=db1".to_owned()));
+    }
+
+    let mut enabled = Vec::new();
+    let mut disabled = Vec::new();
+    for task in engine.catalog().tasks() {
+        match task.status {
+            Status::Enabled => enabled.push(task.id.to_string()),
+            Status::Disabled => disabled.push(task.id.to_string()),
+        }
+    }
+    enabled.retain(|id| engine.running_task(id).is_none_or(|task| !task.alerts.is_empty()));
+
+    let explained = futures::stream::iter(enabled.clone())
+        .map(|id| async move { explain(engine, &id, matchers, at).await })
+        .buffered(CONCURRENT_MAX);
+    let explained: Vec<_> = explained.collect().await;
+
+    // A task may have been deleted meanwhile.
+    let mut all = WhyAll::default();
+    let mut unchecked = disabled;
+    for explanation in explained.into_iter().flatten() {
+        match explanation.watches {
+            Some(true) => all.rules.push(explanation.why),
+            Some(false) => {}
+            None => unchecked.push(explanation.why.task),
+        }
+    }
+
+    if all.rules.is_empty() {
+        all.notes.push(format!("No running rule has had points with {}.", matchers.join(" ")));
+        let at = at.unwrap_or_else(|| engine.options().clock.wall());
+        for task in enabled.iter().take(SEARCHED_MAX) {
+            let similar = suggest::similar_values(engine, task, &parsed, at).await;
+            if !similar.is_empty() {
+                all.notes.extend(similar);
+                break;
+            }
+        }
+    }
+
+    all.notes.extend(unchecked_note(unchecked));
+    Ok(all)
+}
+
+fn unchecked_note(mut tasks: Vec<String>) -> Option<String> {
+    tasks.first()?;
+    tasks.sort();
+    let rest = if tasks.len() > NAMED_MAX {
+        format!(" and {} more", tasks.len() - NAMED_MAX)
+    } else {
+        String::new()
+    };
+    tasks.truncate(NAMED_MAX);
+    Some(format!(
+        "These tasks may watch it too, but are not running or have no complete records: {}{rest}.",
+        tasks.join(", ")
+    ))
+}

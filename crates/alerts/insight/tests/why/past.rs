@@ -1,0 +1,116 @@
+//! What `why` and the timeline say of resolved alerts, of thresholds, and of the hosts that a question means.
+
+use super::{SECOND, expect};
+use serde_json::json;
+use test_engine::Member;
+use test_engine::receivers::handler;
+use test_support::http::{Response, Server};
+use test_support::until_async;
+
+const RULE: &str = r#"stream|from().measurement('cpu').groupBy('host')
+    |sideload().source('table://limits').order('{{ .host }}').field('crit', 85.0)
+    |alert().id('{{ index .Tags "host" }}').crit(lambda: "usage_user" > "crit").stateChangesOnly().topic('cpu')"#;
+
+/// Each value is that of a point so many seconds ago.
+async fn write(member: &Member, tags: &str, values: &[(i64, u32)]) {
+    let now = engine::clock::wall() / SECOND;
+    let lines = values.iter().map(|(age, value)| format!("cpu,{tags} usage_user={value} {}\n", now - age));
+    member.write(&lines.collect::<String>()).await;
+}
+
+async fn expect_timeline(member: &Member, id: &str, expected: &[&str]) {
+    until_async(&format!("the timeline of {id}"), async || {
+        let timeline = insight::timeline(&member.engine, &member.engine.catalog(), id, "", 1);
+        let entries = timeline.occurrences.iter().flat_map(|occurrence| &occurrence.entries);
+        let kinds: Vec<&str> = entries.map(|entry| entry.kind.as_str()).collect();
+        (kinds == expected).then_some(()).ok_or(format!("{timeline:?}"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn resolved_alerts_say_who_was_notified_and_why_nobody_was() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|_| Response::status(200));
+    let member = Member::open_with(dir.path(), |_| ()).await;
+    let tree = json!({
+        "route": {"receiver": "ops", "group_by": ["host"], "group_wait": "0s", "group_interval": "1s", "routes": [
+            {"matchers": ["host=muted"], "mute_time_intervals": ["always"]},
+            {"matchers": ["host=dropped"], "receiver": "nobody"},
+            {"matchers": ["host=short"], "group_wait": "1h"},
+        ]},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}, {"name": "nobody"}],
+        "time_intervals": [{"name": "always", "time_intervals": [{"weekdays": ["sunday:saturday"]}]}],
+    });
+    member.engine.set_routes(tree, false).await.expect("a valid tree");
+    member.engine.define_handler("cpu", handler("tree", "route", json!({}))).await.expect("a valid handler");
+    member.define("cpu", RULE).await;
+
+    let hosts = ["paged", "muted", "dropped", "short"];
+    for host in hosts {
+        write(&member, &format!("host={host}"), &[(2, 99)]).await;
+    }
+    expect_timeline(&member, "paged", &["fired", "delivered"]).await;
+    expect_timeline(&member, "muted", &["fired", "held"]).await;
+    expect_timeline(&member, "short", &["fired", "waiting"]).await;
+
+    for host in hosts {
+        write(&member, &format!("host={host}"), &[(0, 5)]).await;
+    }
+    expect_timeline(&member, "paged", &["fired", "delivered", "resolved", "delivered"]).await;
+    expect_timeline(&member, "short", &["fired", "not-sent", "resolved"]).await;
+
+    let members = [member];
+    for cause in [
+        ("cpu", "paged", None, "delivered to ops (webhook) at"),
+        ("cpu", "muted", Some("held"), "Its route to ops was muted by always"),
+        ("cpu", "dropped", Some("no-receiver"), "nobody, which has no integrations"),
+        ("cpu", "short", Some("too-short"), "within the group_wait of 1h"),
+    ] {
+        expect(&members, cause, None).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_answer_is_about_the_host_in_question_and_its_own_threshold() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let members = [Member::open_with(dir.path(), |_| ()).await];
+    let member = &members[0];
+    let rows = serde_json::from_value(json!({"db03": {"crit": 95}})).expect("rows");
+    member.engine.change_table("limits", &rows, false).await.expect("a valid table");
+    member.define("cpu", RULE).await;
+    member
+        .define("pending", &RULE.replace(".stateChangesOnly().topic('cpu')", ".for(5m).topic('other')"))
+        .await;
+    member.define("memory", &RULE.replace("measurement('cpu')", "measurement('mem')")).await;
+
+    write(member, "host=db03,team=db", &[(0, 88)]).await;
+    write(member, "host=web1,team=web", &[(360, 99), (240, 99), (180, 5), (120, 99), (0, 99)]).await;
+    for cause in [
+        (
+            "cpu",
+            "db03",
+            Some("below-threshold"),
+            r#"is 88%. The threshold is 95% for CRITICAL, from the row "db03""#,
+        ),
+        (
+            "pending",
+            "web1",
+            Some("pending"),
+            "85% for CRITICAL, from the script, as the table limits has no row",
+        ),
+        ("pending", "web1", Some("pending"), "pending before, for 3m at most, and was reset"),
+    ] {
+        expect(&members, cause, None).await;
+    }
+
+    let why = async |matcher: &str| {
+        insight::why(&member.engine, "cpu", &[matcher.to_owned()], None).await.expect("an answer")
+    };
+    assert_eq!(why("team=db").await.group["host"], "db03");
+    assert_eq!(why("team=none").await.stop.as_deref(), Some("no-points"));
+    assert_eq!(why("host=db3").await.notes[0], "No group has host=db3. Did you mean host=db03?");
+
+    let all = insight::why_all(&member.engine, &["host=db03".to_owned()], None).await.expect("an answer");
+    assert_eq!(Vec::from_iter(all.rules.iter().map(|why| &*why.task)), ["cpu", "pending"]);
+}
