@@ -90,7 +90,31 @@ async fn three_actions_lead_from_an_empty_server_to_a_notification() -> Result {
     browser.sees("th", "host=web3").await;
     browser.picture("noisy").await?;
 
+    browser.open("/console/history").await?;
+    browser.sees(".strips li", "host=web3").await;
+    browser.open("/console/tasks").await?;
+    browser.sees("tr", "1 critical 2 warning 1 pending").await;
+
+    browser.open("/console/alert?id=telegraf-cpu%20host%3Dapi2").await?;
+    browser.click("a", "Change the threshold").await?;
+    browser.sees("option", "cpu/api2").await;
+    browser.evaluate("document.querySelector('input[name=value]').value = '96'").await?;
+    browser.click("button", "Save").await?;
+    browser.sees(".notice", "Saved").await;
+    let table = server.request("GET", "/kapacitor/v1/tables/thresholds", "").body;
+    assert!(table.contains("cpu/api2") && table.contains("96"), "{table}");
+
+    browser.open("/console/alert?id=telegraf-cpu%20host%3Dapi3").await?;
+    browser.click("button", "This host").await?;
+    browser.sees("main", "api3").await;
+    browser.open("/console/host?tag=host&name=api3").await?;
+    browser.sees("#alerts", "Silenced").await;
+    browser.sees("#silences", "api3").await;
+    browser.sees("#rules tr", "telegraf-disk").await;
+
     browser.resize(PHONE).await?;
+    browser.open("/console").await?;
+    assert!(browser.on_screen("li.alert").await? > 0);
     let alert = "/console/alert?id=telegraf-cpu%20host%3Dapi1";
     let why = "/console/why?task=telegraf-cpu&q=host%3Dweb1";
     for page in [
@@ -99,11 +123,14 @@ async fn three_actions_lead_from_an_empty_server_to_a_notification() -> Result {
         "/console/tasks/telegraf-cpu",
         why,
         "/console/noisy",
+        "/console/history",
+        "/console/host?tag=host&name=db1",
+        "/console/tasks",
         "/console/receivers",
         "/console/targets",
     ] {
         browser.open(page).await?;
-        assert_eq!(browser.on_screen("header nav a").await?, 10, "{page}");
+        assert_eq!(browser.on_screen("header nav a").await?, 4, "{page}");
         assert_eq!(browser.evaluate("document.documentElement.scrollWidth").await?, PHONE.0, "{page}");
         assert_eq!(browser.evaluate(SMALL_TARGETS).await?, json!([]), "{page}");
     }

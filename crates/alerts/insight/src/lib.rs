@@ -3,6 +3,7 @@
 pub mod current;
 pub mod names;
 mod noise;
+pub mod thresholds;
 mod timeline;
 mod why;
 

@@ -15,7 +15,7 @@ const waiting = new Map();
  * @param {ParentNode} root
  */
 export function localTimes(root) {
-  const format = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium" });
+  const format = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium", hourCycle: "h23" });
   for (const time of root.querySelectorAll("time")) {
     const moment = new Date(time.dateTime);
     if (!Number.isNaN(moment.getTime())) time.textContent = format.format(moment);

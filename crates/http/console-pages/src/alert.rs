@@ -14,6 +14,8 @@ use model::{Level, Time};
 /// The values of the parameter `range`, with their names.
 const RANGES: [(&str, &str); 3] = [("15m", "15 minutes"), ("", "This alert"), ("24h", "24 hours")];
 
+const QUICK_SILENCE: &str = "2h";
+
 #[derive(Default)]
 pub struct Detail {
     pub alert: Alert,
@@ -38,6 +40,10 @@ pub struct Detail {
     /// About the pagers that an acknowledgement does not reach.
     pub pager_warnings: Vec<String>,
     pub silences: Vec<Silence>,
+    /// The silences that one button creates: the name of each, and its matchers.
+    pub quick_silences: Vec<(&'static str, Vec<String>)>,
+    /// Matchers for its group in its task.
+    pub group: String,
     pub receivers: Vec<Receiver>,
     pub timeline: Timeline,
     pub related: Vec<Alert>,
@@ -91,6 +97,7 @@ pub fn alert(detail: &Detail) -> Markup {
             }
         }
         (actions(detail))
+        (quick_silences(detail))
         div.columns {
             section {
                 @if detail.chart.is_some() { p { (choices(&detail.query, &["alert"], "range", &RANGES)) } }
@@ -154,7 +161,7 @@ fn facts(detail: &Detail) -> Markup {
 }
 
 /// The tag that names an alert's host, and its value.
-fn host(tags: &[(String, String)]) -> Option<&(String, String)> {
+pub fn host(tags: &[(String, String)]) -> Option<&(String, String)> {
     let named = |name: &&str| tags.iter().find(|(tag, value)| tag == name && !value.is_empty());
     ["host", "instance", "engine_host"].iter().find_map(named)
 }
@@ -191,6 +198,22 @@ fn actions(detail: &Detail) -> Markup {
     }
 }
 
+fn quick_silences(detail: &Detail) -> Markup {
+    html! {
+        div.actions.quick {
+            @if detail.may_act && detail.alert.level != Level::Ok && detail.silences.is_empty() {
+                span.meta { "Silence for " (QUICK_SILENCE) }
+                @for (name, matchers) in &detail.quick_silences {
+                    form method="post" action="/console/silence" {
+                        @for matcher in matchers { input type="hidden" name="match" value=(matcher); }
+                        button name="duration" value=(QUICK_SILENCE) { (name) }
+                    }
+                }
+            }
+        }
+    }
+}
+
 fn description(detail: &Detail) -> Markup {
     let alert = &detail.alert;
     html! {
@@ -203,6 +226,14 @@ fn description(detail: &Detail) -> Markup {
         }
         p {
             @for tag in &alert.tags { (label(tag, &Query::default(), "")) " " }
+        }
+        p.actions {
+            @if let Some((tag, name)) = host(&alert.tags) {
+                a href=(page(&["host"], &[("tag", tag), ("name", name)])) { "Everything about " (short(name, 60)) }
+            }
+            @if !detail.task.is_empty() && detail.chart.as_ref().is_some_and(|chart| !chart.thresholds.is_empty()) {
+                a href=(crate::threshold::address(&detail.task, &detail.group)) { "Change the threshold" }
+            }
         }
         details.condition open[detail.chart.is_none()] {
             summary { "Condition and ID" }

@@ -136,7 +136,7 @@ pub fn alerts(alerts: &Alerts) -> Markup {
             }
         }
         (pages(query, &[], alerts.page.0, alerts.page.1, LENGTH))
-        p.actions.more { a href="/console/why" { "Why did an alert not fire?" } a href="/console/noisy" { "Noisy rules" } }
+        p.actions.more { a href="/console/why" { "Why did an alert not fire?" } }
     }
 }
 
@@ -158,7 +158,7 @@ fn search(alerts: &Alerts) -> Markup {
     }
 }
 
-fn counts([info, warning, critical]: [usize; 3]) -> Markup {
+pub(crate) fn counts([info, warning, critical]: [usize; 3]) -> Markup {
     html! {
         @for (count, level) in [(critical, Level::Critical), (warning, Level::Warning), (info, Level::Info)] {
             @if count > 0 { span class=(class(level)) { (count) " " (level.name().to_lowercase()) } " " }
@@ -242,7 +242,7 @@ fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Markup {
             }
             span.states {
                 @for state in &alert.states { span.badge { (state) } }
-                @if alert.has_failed_delivery { span.badge.error { "Delivery failed" } }
+                @if alert.has_failed_delivery { span.badge.failed { "Delivery failed" } }
             }
             span.value { @if let Some((name, value)) = value { span title={ (shown(name)) " when the level changed" } { span.meta { "was " } (short(value, 20)) } } }
             span.age { (span(alert.lasts)) }

@@ -1,37 +1,8 @@
 //! The layout that all pages share, and the files that they load.
 
+use crate::navigation::{self, Place};
 use crate::text::shown;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-
-/// The parts of the console that the navigation shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
-    Alerts,
-    Silences,
-    History,
-    Receivers,
-    Routes,
-    Tasks,
-    Tables,
-    Targets,
-    Cluster,
-    Start,
-    /// A page that belongs to none of them.
-    Other,
-}
-
-const PLACES: [(Place, &str, &str); 10] = [
-    (Place::Alerts, "/console", "Alerts"),
-    (Place::Silences, "/console/silences", "Silences"),
-    (Place::History, "/console/history", "History"),
-    (Place::Receivers, "/console/receivers", "Receivers"),
-    (Place::Routes, "/console/routes", "Routes"),
-    (Place::Tasks, "/console/tasks", "Tasks"),
-    (Place::Tables, "/console/tables", "Tables"),
-    (Place::Targets, "/console/targets", "Targets"),
-    (Place::Cluster, "/console/cluster", "Cluster"),
-    (Place::Start, "/console/start", "New alert"),
-];
 
 pub struct Frame<'a> {
     pub title: &'a str,
@@ -130,8 +101,20 @@ pub struct Notice {
     pub page: &'static str,
 }
 
+/// One indicator, which names the first of the most serious problems and leads to its page.
 pub fn banner(notices: &[Notice]) -> Markup {
-    html! { @for notice in notices { p.critical[notice.is_critical] { (shown(&notice.text)) ". " a href=(notice.page) { "Details" } } } }
+    let Some(worst) = notices.iter().min_by_key(|notice| !notice.is_critical) else { return html! {} };
+    let others: Vec<&str> =
+        notices.iter().filter(|notice| *notice != worst).map(|notice| &*notice.text).collect();
+    let all = [&[&*worst.text], &others[..]].concat().join(". ");
+
+    html! {
+        a.indicator.critical[worst.is_critical] href=(worst.page) title=(shown(&all)) {
+            b { (notices.len()) span.hidden { @if others.is_empty() { " problem:" } @else { " problems:" } } }
+            span.what { (shown(&worst.text)) }
+            span.hidden { @for text in others { ". " (shown(text)) } }
+        }
+    }
 }
 
 /// A page without a banner, for a reader who may not be logged in.
@@ -156,19 +139,16 @@ pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: 
                 a.skip href="#main" { "Skip to content" }
                 header {
                     a.brand href="/console" { img src=(address(&ICON)) alt="" width="20" height="20"; "Farad" }
-                    nav aria-label="Console" {
-                        @for (place, href, name) in PLACES {
-                            a href=(href) aria-current=[(place == frame.place).then_some("page")] { (name) }
-                        }
-                    }
+                    (navigation::sections(frame.place))
+                    div #banner role="status" data-poll[notices.is_some()] { (banner(notices.unwrap_or_default())) }
                     @if let Some(user) = frame.user {
-                        form method="post" action="/console/logout" {
+                        form.system[frame.place == Place::Cluster] method="post" action="/console/logout" {
                             span { (shown(user)) }
                             button { "Log out" }
                         }
                     }
                 }
-                div #banner role="status" data-poll[notices.is_some()] { (banner(notices.unwrap_or_default())) }
+                (navigation::tabs(frame.place))
                 main #main tabindex="-1" data-live[frame.is_live] { (PreEscaped(&content.0)) }
             }
         }

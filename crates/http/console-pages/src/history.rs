@@ -1,13 +1,26 @@
 //! The changes of alert levels, the latest first.
 
 use crate::alerts::{address, class};
-use crate::frame::pages;
-use crate::text::{moment, short, shown, span};
+use crate::frame::{choices, pages};
+use crate::text::{moment, plural, short, shown, span};
 use crate::url::{Query, page};
 use maud::{Markup, html};
 use model::{Level, Time};
+use std::ops::Range;
 
 pub const LENGTH: usize = 100;
+
+/// Alerts that get a strip.
+pub const STRIPS_MAX: usize = 20;
+
+/// The values of the parameter `last`, with their names.
+const RANGES: [(&str, &str); 5] =
+    [("1h", "Hour"), ("6h", "6 hours"), ("1d", "Day"), ("7d", "Week"), ("", "All")];
+
+const STRIP_WIDTH: f64 = 1000.0;
+
+/// So that a brief firing stays visible.
+const BAR_WIDTH_MIN: f64 = 3.0;
 
 pub struct History {
     pub query: Query,
@@ -16,6 +29,16 @@ pub struct History {
     pub total: usize,
     pub page: usize,
     pub shown: Vec<Change>,
+    /// What the strips cover.
+    pub period: Range<Time>,
+    pub strips: Vec<Strip>,
+}
+
+/// When one alert was firing.
+pub struct Strip {
+    pub id: String,
+    pub topic: String,
+    pub firing: Vec<(Level, Range<Time>)>,
 }
 
 pub struct Change {
@@ -34,18 +57,43 @@ pub struct Change {
 
 pub fn history(history: &History) -> Markup {
     html! {
-        div.heading { h1 { "Alert history" } p.actions { a href="/console/noisy" { "Noisy rules" } } }
+        div.heading { h1 { "Alert history" } (choices(&history.query, &["history"], "last", &RANGES)) }
         form.filter.search method="get" role="search" data-mine {
             input type="search" name="q" aria-label="Search" placeholder="Text, host=db1, task=cpu" value=(history.search);
+            input type="hidden" name="last" value=(shown(history.query.get("last")));
             button { "Search" }
         }
         div { @for problem in &history.problems { p.error role="alert" { (shown(problem)) } } }
+        div { @if !history.strips.is_empty() { (strips(history)) } }
         (table(&history.shown))
         (pages(&history.query, &["history"], history.page, history.total, LENGTH))
     }
 }
 
-fn table(changes: &[Change]) -> Markup {
+fn strips(history: &History) -> Markup {
+    let Range { start, end } = history.period;
+    let x = |time: Time| {
+        (time.clamp(start, end) as f64 - start as f64) / (end as f64 - start as f64) * STRIP_WIDTH
+    };
+
+    html! {
+        ul.strips {
+            @for strip in &history.strips { li {
+                a href=(address(&strip.topic, &strip.id)) { (short(&strip.id, 100)) }
+                svg viewBox={ "0 0 " (STRIP_WIDTH) " 1" } preserveAspectRatio="none" role="img"
+                    aria-label=(plural(strip.firing.len(), "firing period")) {
+                    @for (level, period) in &strip.firing {
+                        @let left = x(period.start).min(STRIP_WIDTH - BAR_WIDTH_MIN);
+                        rect class=(level.name()) x=(left.round()) width=((x(period.end) - left).max(BAR_WIDTH_MIN).round()) height="1" {}
+                    }
+                }
+            } }
+            li.meta { span {} span.axis { (moment(start)) (moment(end)) } }
+        }
+    }
+}
+
+pub(crate) fn table(changes: &[Change]) -> Markup {
     html! {
         @if changes.is_empty() { p.empty { "No level changes are recorded." } } @else {
             div.scroll role="region" aria-label="Changes" tabindex="0" {

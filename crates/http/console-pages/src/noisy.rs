@@ -20,7 +20,6 @@ pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool
     let alert = |noise: &Noise| html! { a href=(page(&["alert"], &[("id", &noise.id), ("task", &noise.rule)])) { (short(&noise.title(), 150)) } };
 
     html! {
-        p.path { a href="/console/history" { "History" } }
         h1 { "Noisy rules" }
         p.actions { "Period" (choices(query, &["noisy"], "last", &periods)) "Rank by" (choices(query, &["noisy"], "by", &orders)) }
         @if report.rules.is_empty() { p.empty { "No alert has fired or notified in this period." } } @else {

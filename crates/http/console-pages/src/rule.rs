@@ -111,6 +111,9 @@ fn row(task: &str, group: &Group, has_title: bool) -> Markup {
                 @for (at, (level, value)) in group.thresholds.iter().enumerate() {
                     @if at > 0 { " " } span.meta { (level.name().to_lowercase()) " " } (number(*value))
                 }
+                @if !group.thresholds.is_empty() {
+                    " " a href=(crate::threshold::address(task, &group.search)) { "Change" span.hidden { " the threshold of " (name) } }
+                }
             }
             td { a href=(page(&["why"], &[("task", task), ("q", &group.search)])) { "Why" span.hidden { " " (name) } "?" } }
         }

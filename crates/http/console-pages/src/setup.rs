@@ -50,7 +50,7 @@ pub(crate) fn offer(offer: &Offer) -> Markup {
 pub fn setup(setup: &Setup) -> Markup {
     let Offer { set, database, rules } = &setup.offer;
     html! {
-        p.path { a href="/console/start" { "New alert" } }
+        p.path { a href="/console/start" { "New rule" } }
         h1 { "Rules for " (set) }
         (crate::start::permission(setup.may_change))
         @if setup.is_installed && !setup.handlers.is_empty() { (installed(setup)) } @else {

@@ -1,5 +1,6 @@
 //! All tasks at a glance.
 
+use crate::alerts::counts;
 use crate::chart::spark;
 use crate::frame::pages;
 use crate::text::{count, plural, rate, short, shown};
@@ -29,6 +30,9 @@ pub struct Row {
     pub state: State,
     /// Why it fails, or cannot notify anyone. Empty if it runs, or is disabled.
     pub error: String,
+    /// Its firing alerts by level, from INFO.
+    pub firing: [usize; 3],
+    pub pending: usize,
     pub trend: Trend,
 }
 
@@ -145,7 +149,7 @@ pub fn tasks(tasks: &Tasks) -> Markup {
             div.scroll role="region" aria-label="Tasks" tabindex="0" {
                 table.stack {
                     thead { tr {
-                        th { "Task" } th { "State" } th.number { "Points/s" } th.number { "Errors/h" } th { "Last hour" }
+                        th { "Task" } th { "State" } th { "Alerts" } th.number { "Points/s" } th.number { "Errors/h" } th { "Last hour" }
                     } }
                     tbody { @for task in &tasks.shown { (row(task)) } }
                 }
@@ -162,7 +166,14 @@ fn row(task: &Row) -> Markup {
     html! {
         tr {
             th scope="row" { a href=(page(&["tasks", &task.id], &[])) { (shown(&task.id)) } }
-            td { (state(task.state)) @if !task.error.is_empty() { " " span.error { (short(&task.error, 240)) } } }
+            td.wide[!task.error.is_empty()] {
+                (state(task.state))
+                @if !task.error.is_empty() { " " span.error[task.state == State::Fails] { (short(&task.error, 240)) } }
+            }
+            td.counts {
+                @if task.firing != [0; 3] { a href=(page(&[], &[("task", &task.id)])) { (counts(task.firing)) } }
+                @if task.pending > 0 { span.level.pending { (task.pending) " pending" } }
+            }
             td.number data-label="Points/s" {
                 @match task.trend.rate() {
                     _ if task.state == State::Disabled => {},
@@ -172,7 +183,7 @@ fn row(task: &Row) -> Markup {
                 }
             }
             td.number data-label="Errors/h" { @if task.trend.failed() > 0 { span.error { (count(task.trend.failed())) } } }
-            td { @if !task.trend.points.is_empty() { (task.trend.halved().chart()) } }
+            td.trend { @if !task.trend.points.is_empty() { (task.trend.halved().chart()) } }
         }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn timeline(timeline: &Timeline) -> Markup {
             @for (at, occurrence) in timeline.occurrences.iter().enumerate() {
                 details.occurrence data-key=(shown(&occurrence.start)) open[at == 0] {
                     summary { (heading(occurrence)) }
-                    ol.timeline { @for entry in &occurrence.entries { (row(entry)) } }
+                    ol.entries { @for entry in &occurrence.entries { (row(entry)) } }
                 }
             }
         }

@@ -16,7 +16,6 @@ pub struct Question {
 pub fn why(question: &Question) -> Markup {
     let query = &question.query;
     html! {
-        p.path { a href="/console/tasks" { "Tasks" } }
         h1 { "Why did it not fire?" }
         form.fields method="get" action="/console/why" { div.inline {
             label { "Task" input name="task" placeholder="All tasks" list="tasks" value=(query.get("task")) autocapitalize="off"; }
@@ -57,12 +56,17 @@ fn step(step: &Step) -> Markup {
     html! {
         li.stop[step.stop.is_some()] {
             b { (shown(&step.stage)) @if step.stop.is_some() { ": stopped" } }
-            p {
-                @match step.split() {
-                    Some((before, time, after)) => { (short(before, 1000)) (timestamp(time)) (short(after, 1000)) },
-                    None => (short(&step.text, 2000)),
-                }
-            }
+            p { (text(step)) }
+        }
+    }
+}
+
+/// With its time in the reader's zone.
+pub(crate) fn text(step: &Step) -> Markup {
+    html! {
+        @match step.split() {
+            Some((before, time, after)) => { (short(before, 1000)) (timestamp(time)) (short(after, 1000)) },
+            None => (short(&step.text, 2000)),
         }
     }
 }

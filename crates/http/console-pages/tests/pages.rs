@@ -97,6 +97,12 @@ fn history() -> Markup {
         total: 1,
         page: 1,
         shown,
+        period: 0..10,
+        strips: vec![console_pages::history::Strip {
+            id: evil(),
+            topic: evil(),
+            firing: vec![(Level::Critical, 1..20)],
+        }],
     };
     console_pages::history::history(&history)
 }
@@ -146,6 +152,8 @@ fn alert() -> Markup {
         }],
         receivers: vec![console_pages::alert::Receiver { topic, handler, name, sent: None, status, error }],
         timeline: timeline(),
+        quick_silences: vec![("This alert", vec![evil()])],
+        group: evil(),
         related: vec![row()],
         may_act: true,
     });
@@ -158,7 +166,8 @@ fn trend() -> Trend {
 }
 
 fn tasks() -> Markup {
-    let row = Row { id: evil(), state: State::Fails, error: evil(), trend: trend() };
+    let row =
+        Row { id: evil(), state: State::Fails, error: evil(), firing: [1, 0, 2], pending: 1, trend: trend() };
     let templates = vec![evil()];
     let counts = [1, 2, 3, 4];
     let shown = vec![row];
@@ -240,6 +249,39 @@ fn why() -> Markup {
         tasks: vec![evil()],
         explanation: Some(Ok(api_types::WhyAll { rules: vec![why], notes: vec![evil()] })),
     })
+}
+
+fn host() -> Markup {
+    let step = api_types::Step { stage: evil(), stop: Some(evil()), text: evil(), time: None };
+    let why = api_types::Why { task: evil(), steps: vec![step], ..Default::default() };
+    let silence = console_pages::silences::Silence {
+        id: evil(),
+        state: console_pages::silences::State::Active,
+        matchers: vec![evil()],
+        start: 1,
+        end: 2,
+        repeat: None,
+        author: evil(),
+        comment: evil(),
+    };
+
+    console_pages::host::host(&console_pages::host::Host {
+        name: evil(),
+        matcher: evil(),
+        alerts: vec![row()],
+        rules: api_types::WhyAll { rules: vec![why], notes: vec![evil()] },
+        silences: vec![silence],
+        changes: Vec::new(),
+        may_silence: true,
+    })
+}
+
+fn thresholds() -> Markup {
+    use console_pages::threshold::{Field, Form, Thresholds};
+    let fields = vec![Field { level: Level::Critical, key: evil(), value: evil() }];
+    let forms = vec![Form { table: evil(), rows: vec![evil()], fields, may_change: true }];
+    let query = query().with("task", EVIL).with("q", EVIL);
+    console_pages::threshold::thresholds(&Thresholds { query, forms, refused: Some(evil()) })
 }
 
 fn noisy() -> Markup {
@@ -443,6 +485,8 @@ fn hostile_names_are_escaped_on_every_page() {
         ("cluster", cluster()),
         ("why", why()),
         ("noisy", noisy()),
+        ("host", host()),
+        ("thresholds", thresholds()),
         ("targets", targets()),
         ("setup", setup(false)),
         ("installed", setup(true)),

@@ -2,6 +2,7 @@
 
 use super::firing::{FiringAlerts, TopicAlert, distinct, plain, refresh};
 use super::{Page, PageRequest, rule};
+use alert_types::labels::quoted;
 use alert_types::{LostDelivery, Role};
 use alerting::plan::Reason;
 use alerting::{Alerting, explain};
@@ -12,7 +13,7 @@ use api::pagers::acknowledgement_warnings;
 use api::reply::Reply;
 use catalog::Status;
 use console_pages::Place;
-use console_pages::alert::{Detail, Receiver, Silence};
+use console_pages::alert::{Detail, Receiver, Silence, host};
 use http::Method;
 use insight::current::ShownAlerts;
 use insight::names;
@@ -44,7 +45,7 @@ pub async fn alert(server: &Arc<Server>, request: &PageRequest) -> Result<Page, 
 
     // A link in an old notification can outlive its alert.
     let Some(mut detail) = found else {
-        let search = format!("id={}", alert_types::labels::quoted(id));
+        let search = format!("id={}", quoted(id));
         return Err(Reply::see_other(&console_pages::url::page(&["history"], &[("q", &search)])));
     };
 
@@ -98,8 +99,8 @@ fn detail(server: &Server, firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) ->
         })
     };
 
+    let row = firing.row(found);
     Detail {
-        alert: firing.row(found),
         since: state.begun(),
         task: source.task.to_string(),
         is_stopped: catalog.task(&source.task).is_some_and(|task| task.status == Status::Disabled),
@@ -110,11 +111,35 @@ fn detail(server: &Server, firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) ->
         acknowledged: merged.ack().map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
         pager_warnings: acknowledgement_warnings(&merged).into_iter().collect(),
         silences: merged.silences(now).iter().filter_map(silence).collect(),
+        quick_silences: quick_silences(found, &row),
+        group: rule::matchers_of(&found.alert.tags).join(" "),
         receivers: receivers(&merged, now),
         timeline: insight::timeline(&server.engine, catalog, &state.id, &source.task, OCCURRENCES_MAX),
         related: related(firing, found),
+        alert: row,
         ..Detail::default()
     }
+}
+
+fn quick_silences(
+    found: &TopicAlert<'_>,
+    row: &console_pages::alerts::Alert,
+) -> Vec<(&'static str, Vec<String>)> {
+    let equal = |label: &str, value: &str| format!("{label}={}", quoted(value));
+    let labels = found.labels();
+
+    // A tag hides the derived label with its name.
+    let rule = match labels.tags.get("alertname") {
+        Some(name) if labels.task.is_empty() => Some(equal("alertname", name)),
+        _ if labels.task.is_empty() || labels.tags.get("task").is_some() => None,
+        _ => Some(equal("task", labels.task)),
+    };
+
+    let scope = rule.clone().unwrap_or_else(|| equal("topic", labels.topic));
+    let mut silences = vec![("This alert", vec![equal("id", labels.id), scope])];
+    silences.extend(host(&row.tags).map(|(tag, name)| ("This host", vec![equal(tag, name)])));
+    silences.extend(rule.map(|rule| ("This rule", vec![rule])));
+    silences
 }
 
 /// Other alerts of the same host or instance, and then those of the same rule.

@@ -8,9 +8,12 @@ use api::merged_alerts::history_labels;
 use api::reply::Reply;
 use catalog::Catalog;
 use console_pages::Place;
-use console_pages::history::{History, LENGTH};
-use model::Name;
+use console_pages::history::{History, LENGTH, STRIPS_MAX, Strip};
+use model::{Level, Name, Time};
+use std::ops::Range;
 use std::sync::Arc;
+
+const MINUTE: Time = 60_000_000_000;
 
 pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let search = Search::of(&request.query);
@@ -23,11 +26,19 @@ pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page
         })
     };
 
+    // The strips move once a minute, so that an open page is not updated all the time.
+    let now = (engine::clock::wall() / MINUTE + 1) * MINUTE;
+    let start = api::fields::span(request.query.get("last"), "last")?.map(|last| now.saturating_sub(last));
+
     let permit = server.cpu.acquire().await;
     let history = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
-        let found: Vec<_> =
-            catalog.history().iter().filter(|(_, change)| matches(&catalog, change)).collect();
+        let is_wanted =
+            |change: &Change| start.is_none_or(|start| change.time >= start) && matches(&catalog, change);
+        let found: Vec<_> = catalog.history().iter().filter(|(_, change)| is_wanted(change)).collect();
+
+        let earliest = found.iter().map(|(_, change)| change.time).min().unwrap_or(now);
+        let period = start.unwrap_or(earliest).min(now - MINUTE)..now;
         let shown = found.iter().skip((request.page() - 1) * LENGTH).take(LENGTH);
 
         History {
@@ -35,6 +46,8 @@ pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page
             search: search.text.clone(),
             problems: search.errors.clone(),
             total: found.len(),
+            strips: strips(&catalog, &found, &period),
+            period,
             page: request.page(),
             shown: shown.map(|(number, change)| row(&catalog, *number, change)).collect(),
         }
@@ -42,7 +55,32 @@ pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page
     Ok(Page::new(Place::History, "History", console_pages::history::history(&history)).live())
 }
 
-fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
+/// For the alerts that have changed last. `found` begins with the latest change.
+fn strips(catalog: &Catalog, found: &[(u64, &Arc<Change>)], period: &Range<Time>) -> Vec<Strip> {
+    let mut latest: Vec<&Change> = Vec::new();
+    for (_, change) in found {
+        if latest.len() < STRIPS_MAX && latest.iter().all(|other| !other.is_of_alert(change)) {
+            latest.push(change);
+        }
+    }
+
+    let strip = |alert: &Change| {
+        let mut firing = Vec::new();
+        let mut until = period.end;
+        for (_, change) in
+            catalog.history().of_alert(&alert.id).rev().filter(|(_, other)| other.is_of_alert(alert))
+        {
+            if change.level != Level::Ok && until >= period.start {
+                firing.push((change.level, change.time..until));
+            }
+            until = change.time;
+        }
+        Strip { id: alert.id.to_string(), topic: alert.labels().topic.to_owned(), firing }
+    };
+    latest.into_iter().map(strip).collect()
+}
+
+pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
     let lost = catalog.history().lost(number).iter();
     let name = |lost: &alert_types::LostDelivery| {
         insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler)

@@ -9,6 +9,7 @@ mod complete;
 mod firing;
 mod form;
 mod history;
+mod host;
 mod login;
 mod noisy;
 mod notices;
@@ -25,6 +26,7 @@ mod tables;
 mod targets;
 mod tasks;
 mod templates;
+mod threshold;
 mod trial;
 mod variables;
 mod why;
@@ -247,6 +249,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         Some("receivers") => receivers::act(&submission).await,
         Some("setup") => setup::install(&submission).await,
         Some("tables") => tables::act(&submission).await,
+        Some("threshold") => threshold::save(&submission).await,
         _ => submission.carry_out().await,
     }
 }
@@ -280,6 +283,8 @@ async fn page(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply
         [] => alerts::alerts(server, request).await,
         ["alert"] => alert::alert(server, request).await,
         ["history"] => history::history(server, request).await,
+        ["host"] => host::host(server, request).await,
+        ["threshold"] => threshold::show(server, request, None).await,
         ["noisy"] => noisy::noisy(server, request).await,
         ["why"] => Ok(why::why(server, request).await),
         ["targets"] => Ok(targets::targets(own, request).await),

@@ -18,5 +18,5 @@ pub async fn noisy(server: &Server, request: &PageRequest) -> Result<Page, Reply
         let report = insight::noise(catalog.alerting(), &query);
         console_pages::noisy::noisy(&request.query, &report, |rule| catalog.task(rule).is_some())
     });
-    Ok(Page::new(Place::History, "Noisy rules", content))
+    Ok(Page::new(Place::Noisy, "Noisy rules", content))
 }

@@ -15,14 +15,14 @@ use pipeline::nodes::alert::Alert as AlertNode;
 const HALF_HOUR: i64 = 1_800_000_000_000;
 
 /// Groups with the tags of one alert: one for each alert node.
-const NODES_MAX: usize = 16;
+pub const NODES_MAX: usize = 16;
 
-fn matchers_of(tags: &TagSet) -> Vec<String> {
+pub fn matchers_of(tags: &TagSet) -> Vec<String> {
     let prefix = |name: &str| if ["id", "level", "topic"].contains(&name) { "tag:" } else { "" };
     tags.iter().map(|(name, value)| format!("{}{name}={}", prefix(name), quoted(value))).collect()
 }
 
-async fn list(server: &Server, task: &str, matchers: Vec<String>, limit: usize) -> TaskSummary {
+pub async fn list(server: &Server, task: &str, matchers: Vec<String>, limit: usize) -> TaskSummary {
     let request = GetSummary {
         task: task.to_owned(),
         matchers,

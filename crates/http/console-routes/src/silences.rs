@@ -92,7 +92,7 @@ fn list(server: &Server, request: &PageRequest) -> Page {
     Page::new(Place::Silences, "Silences", console_pages::silences::silences(&silences))
 }
 
-fn view(spec: &SilenceSpec, now: Time) -> console_pages::silences::Silence {
+pub fn view(spec: &SilenceSpec, now: Time) -> console_pages::silences::Silence {
     let (start, end) = spec.window(now);
     console_pages::silences::Silence {
         id: spec.id.to_string(),

@@ -70,7 +70,7 @@ pub async fn start(
         start.problems = checked.await?;
     }
 
-    Ok(Page::new(Place::Start, "New alert", console_pages::start::start(&start)).live())
+    Ok(Page::new(Place::Start, "New rule", console_pages::start::start(&start)).live())
 }
 
 /// The sets of the library whose data arrives, unless they are installed.

@@ -1,5 +1,6 @@
 //! Gathers tasks and their nodes.
 
+use super::firing::{FiringAlerts, distinct};
 use super::{Page, PageRequest, rule, script, trial, variables};
 use alert_types::{Change, LostDelivery};
 use api::Server;
@@ -15,8 +16,11 @@ use console_pages::url::Query;
 use engine::TaskView;
 use engine::definition::compile_script;
 use engine::trends::{INTERVAL, Trend as Samples};
+use hashbrown::HashMap;
+use model::Name;
 use offline::plots::thresholds_near;
 use pipeline::graph::Graph;
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -57,6 +61,18 @@ fn trend(samples: Option<&Samples>) -> Trend {
     }
 }
 
+/// The number of firing alerts by level, from INFO.
+fn firing_by_task(server: &Server) -> HashMap<Name, [usize; 3]> {
+    let catalog = server.engine.catalog_in_turn();
+    let firing = FiringAlerts::new(server, &catalog);
+
+    let mut counts: HashMap<&Name, [usize; 3]> = HashMap::new();
+    for found in distinct(firing.all()) {
+        counts.entry(&found.alert.source.task).or_default()[found.alert.level() as usize - 1] += 1;
+    }
+    counts.into_iter().map(|(task, counts)| (task.clone(), counts)).collect()
+}
+
 pub async fn tasks(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let (views, writes) = tokio::join!(server.engine.task_views(), server.engine.writes());
     let name = request.query.get("q");
@@ -69,19 +85,28 @@ pub async fn tasks(server: &Arc<Server>, request: &PageRequest) -> Result<Page, 
     });
     found.retain(|((state, _), _)| wanted.is_empty() || wanted == state.name());
 
-    // Those that fail come first, and then those with a warning. The others keep the order of their names.
-    found.sort_by_key(|((state, _), _)| (*state != State::Fails, *state != State::Warns));
+    // Those that fail come first, then those with a warning, and then those with the worst alerts.
+    let firing = server.cpu.acquire().await.run(|| firing_by_task(server));
+    let firing_of = |view: &TaskView| firing.get(&view.task.id).copied().unwrap_or_default();
+    found.sort_by_key(|((state, _), view)| {
+        let worst = firing_of(view).iter().rposition(|count| *count > 0);
+        (*state != State::Fails, *state != State::Warns, Reverse(worst))
+    });
     let count = |wanted: State| found.iter().filter(|((state, _), _)| *state == wanted).count();
     let counts = [State::Runs, State::Fails, State::Disabled, State::Warns].map(count);
     let length = console_pages::tasks::LENGTH;
     let shown: Vec<_> = found.into_iter().skip((page - 1) * length).take(length).collect();
     let ids: Vec<String> = shown.iter().map(|(_, view)| view.task.id.to_string()).collect();
-    let trends = server.engine.trends(&ids).await;
+    let is_shown = |id: &str| ids.iter().any(|shown| shown == id);
+    let (trends, (pending, _)) =
+        tokio::join!(server.engine.trends(&ids), server.engine.pending_alerts(is_shown));
 
     let row = |((state, error), view): &((State, String), &TaskView)| Row {
         id: view.task.id.to_string(),
         state: *state,
         error: error.clone(),
+        firing: firing_of(view),
+        pending: pending.iter().filter(|alert| alert.task == view.task.id).count(),
         trend: trend(trends.get(&*view.task.id)),
     };
     let shown = shown.iter().map(row).collect();
@@ -142,7 +167,7 @@ pub async fn task(
         })
     });
     let mut reasons: Vec<Reason> = reasons.collect();
-    reasons.sort_by_key(|reason| std::cmp::Reverse(reason.at));
+    reasons.sort_by_key(|reason| Reverse(reason.at));
     reasons.truncate(REASONS_MAX);
 
     let task = &view.task;

@@ -32,7 +32,7 @@ pub async fn why(server: &Server, request: &PageRequest) -> Page {
     let tasks =
         server.engine.catalog().tasks().take(SUGGESTIONS_MAX).map(|task| task.id.to_string()).collect();
     Page::new(
-        Place::Tasks,
+        Place::Why,
         "Why did it not fire?",
         console_pages::why::why(&Question { query: query.clone(), tasks, explanation }),
     )

@@ -22,10 +22,13 @@ pub struct PendingAlert {
 }
 
 impl Engine {
-    /// The pending alerts, the next to fire first, and the members that did not respond.
-    pub async fn pending_alerts(&self) -> (Vec<PendingAlert>, BTreeSet<String>) {
+    /// The pending alerts of the tasks with wanted IDs, the next to fire first, and the members that did not respond.
+    pub async fn pending_alerts(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> (Vec<PendingAlert>, BTreeSet<String>) {
         let mut nodes = Vec::new();
-        for task in self.host.router.tasks().iter() {
+        for task in self.host.router.tasks().iter().filter(|task| is_wanted(&task.id)) {
             for (at, node) in task.graph.nodes.iter().enumerate() {
                 let period = (&*node.definition as &dyn Any).downcast_ref().map_or(0, Alert::pending_period);
                 if period > 0 {

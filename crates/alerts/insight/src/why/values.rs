@@ -1,11 +1,11 @@
 //! States a group's latest value and its thresholds, and where those come from.
 
 use super::{Case, step};
+use crate::thresholds::LoadedThreshold;
 use api_types::{Stage, Step};
 use catalog::Catalog;
 use engine::summaries::GroupSummary;
 use model::Level;
-use pipeline::nodes::sideload::SideloadDefinition;
 use serde_json::Value;
 
 /// A number with the unit of the value that an alert node compares.
@@ -36,34 +36,25 @@ pub(super) fn latest(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary) -
 }
 
 fn source(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary, level: Level, threshold: f32) -> String {
-    let graph = &case.task.graph;
-    let condition = graph.nodes[group.node].definition.condition(level).unwrap_or_default();
+    let Some(loaded) = LoadedThreshold::of(case.task, group.node, level) else {
+        return "from the script".to_owned();
+    };
+    let key = loaded.key;
+    let Some(name) = loaded.table else {
+        return format!("from the key {key} of {}, or else the script", loaded.sideload.source);
+    };
 
-    for node in graph.above(group.node) {
-        let Some(sideload) = graph.nodes[node].downcast::<SideloadDefinition>() else { continue };
-        let is_threshold = |key: &&str| condition.contains(&format!("\"{key}\""));
-        let Some(key) = sideload.numeric_keys().find(is_threshold) else { continue };
-
-        let need = case.task.sideloads.iter().find(|need| need.node == case.task.names[node]);
-        let Some(name) = need.and_then(|need| need.table()) else {
-            return format!("from the key {key} of {}, or else the script", sideload.source);
-        };
-
-        // The node also sees the tags that the alert is not grouped by, so it may have found another row.
-        let table = catalog.tables().get(name);
-        let cell = |row: &str| table?.get(row)?.get(key);
-        let row = sideload.places(&group.group.tags).into_iter().find(|row| cell(row).is_some());
-        return match row {
-            Some(row) if cell(&row).and_then(as_number) == Some(threshold) => {
-                format!("from the row {row:?} of the table {name}")
-            }
-            None if sideload.default_number(key).map(|default| default as f32) == Some(threshold) => {
-                format!("from the script, as the table {name} has no row for it")
-            }
-            _ => format!("from the key {key} of the table {name}"),
-        };
+    let table = catalog.tables().get(name);
+    let cell = |row: &str| table?.get(row)?.get(key);
+    match loaded.rows(&group.group.tags).into_iter().find(|row| cell(row).is_some()) {
+        Some(row) if cell(&row).and_then(as_number) == Some(threshold) => {
+            format!("from the row {row:?} of the table {name}")
+        }
+        None if loaded.sideload.default_number(key).map(|default| default as f32) == Some(threshold) => {
+            format!("from the script, as the table {name} has no row for it")
+        }
+        _ => format!("from the key {key} of the table {name}"),
     }
-    "from the script".to_owned()
 }
 
 fn as_number(cell: &Value) -> Option<f32> {

@@ -11,7 +11,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
         "" => 100,
         text => text.parse().map_err(|_| Reply::bad_request("limit must be a whole number"))?,
     };
-    let (pending, missing) = call.server.engine.pending_alerts().await;
+    let (pending, missing) = call.server.engine.pending_alerts(|_| true).await;
     let total = pending.len();
 
     let alerts = pending.into_iter().take(limit).map(|alert| PendingAlert {
