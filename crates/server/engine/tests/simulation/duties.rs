@@ -139,6 +139,34 @@ fn others_notify_while_a_live_member_gets_no_control_log() {
 }
 
 #[test]
+fn a_member_that_is_cut_off_stops_delivering_before_others_take_over() {
+    super::scene(async || {
+        // The simulation's own failure detector is much faster than gossip.
+        let gossip = cluster::gossip::Timing::default();
+        let earliest_takeover = gossip.probe_period + gossip.suspicion;
+
+        for role in [ControlRole::Follower, ControlRole::Leader] {
+            // The cut meets the probes and the quorum check in different phases.
+            for phase in (0..1000).step_by(250).map(Duration::from_millis) {
+                let Cast { mut scene, sick, .. } = Cast::open(Sync::Always, None, role).await;
+                let is_delivering =
+                    async || scene.on(sick, async |engine| engine.host.replicated.is_delivering()).await;
+                until_async("its deliveries", is_delivering).await;
+                tokio::time::sleep(phase).await;
+
+                scene.story.cut_off(sick);
+                tokio::time::sleep(earliest_takeover).await;
+                assert!(!is_delivering().await, "{phase:?}");
+
+                scene.story.cluster.net.heal();
+                scene.settle().await;
+                scene.story.close().await;
+            }
+        }
+    });
+}
+
+#[test]
 fn a_member_with_a_slow_disk_keeps_its_duties() {
     super::scene(async || {
         for role in [ControlRole::Follower, ControlRole::Leader] {

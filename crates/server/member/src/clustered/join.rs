@@ -2,6 +2,7 @@
 
 use super::Member;
 use super::gather::GetStatus;
+use super::health::has_majority;
 use crate::membership::{CALL_TIMEOUT, Responses};
 use crate::shard_count::{self, JoinRefusal};
 use crate::wire::{self, Join, JoinResponse, ReadIndex, SettleStage};
@@ -31,7 +32,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long to wait for an isolated member's backfill.
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time without a control group leader after which deliveries pause. Another member may own the topics by then.
+/// How long deliveries continue during an election of the control group, or after a pause of this process.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A flush that takes this long can keep the control group from hearing its leader.
@@ -102,7 +103,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         }
 
         let current = *member.current.borrow();
-        let is_leaderless = || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
+        let is_leaderless = || lost.is_some_and(|since| !member.expects_leader(since));
         if current && (was_frozen || has_recovered || is_leaderless()) {
             member.current.send_replace(false);
             member.replicated().set_delivering(false);
@@ -176,6 +177,13 @@ impl Member {
             *self.writable_since.lock() = Instant::now();
         }
         Some(lost_at.max(*self.writable_since.lock()).elapsed())
+    }
+
+    /// Whether this member may be in the midst of an election. One that is cut off is not. It must stop delivering before gossip
+    /// declares it down, or its old levels could arrive after the next owner's notifications.
+    fn expects_leader(&self, lost_at: Instant) -> bool {
+        let voters = self.control.status().voters;
+        lost_at.elapsed() < LEADERLESS_TIMEOUT && has_majority(&voters, |id| self.report_of(id).is_some())
     }
 
     /// Whether the control group's leader has a quorum. A leader that lost it may still send heartbeats, so it is asked.
