@@ -82,6 +82,13 @@ fn manual() -> BTreeMap<String, String> {
     pages_in(Path::new(MANUAL_DIR)).into_iter().map(page).collect()
 }
 
+/// Whether a new task is warned of missing points depends on what has arrived by then, such as the first scrape.
+fn without_early_warnings(printed: &str) -> String {
+    static WARNING: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"^\S+: warning: \w+ receives no points: ").expect("a pattern"));
+    printed.split('\n').filter(|line| !WARNING.is_match(line)).collect::<Vec<_>>().join("\n")
+}
+
 fn with_commands() -> BTreeSet<String> {
     manual().into_iter().filter(|(_, page)| page.contains("\n```console\n")).map(|(name, _)| name).collect()
 }
@@ -248,6 +255,7 @@ impl Reader {
         let begun = Instant::now();
         loop {
             let (printed, succeeded) = self.run(command);
+            let printed = without_early_warnings(&printed);
             if fits(&timeless(expected), &timeless(&printed)) && (succeeded || !expected.is_empty()) {
                 return;
             }
