@@ -39,6 +39,12 @@ const CHANGES: &[Change] = &[
         old: "$ kapacitor routes apply",
         new: "$ 2> notices kapacitor routes apply",
     },
+    // A report for people has another step, with the latest value and the threshold.
+    Change {
+        release: "bd428ea9",
+        old: "  STOP  condition  It is pending",
+        new: "  ok    condition  The latest value …\n  STOP  condition  It is pending",
+    },
 ];
 
 #[test]
