@@ -87,8 +87,11 @@ impl Fixture {
                 self.server.write(db, rp, &text);
             }
             ("kapacitor", arguments) => {
-                let printed = || self.site.kapacitor(arguments);
-                same(place, &text, printed, |text, printed| fits(text, printed));
+                // It may fail at first, because a write returns before its events have created their topic.
+                until(&format!("{place}\nexpected: {text}\nfound"), || {
+                    let ran = self.site.try_kapacitor(arguments);
+                    (ran.success && fits(&text, &ran.stdout)).then_some(()).ok_or(ran)
+                });
             }
             ("refused", arguments) => {
                 let ran = self.site.try_kapacitor(arguments);
