@@ -102,7 +102,8 @@ fn a_silence_that_an_event_meets_is_noted_without_a_further_command() {
 #[test]
 fn what_users_do_is_noted() {
     let mut story = Story::with("post", json!({ "url": "u" }));
-    let (author, comment) = ("ann".to_owned(), String::new());
+    let author = "ann".to_owned();
+    let comment = String::new();
     story.level("a", Critical).until(20);
     story.apply(Command::AcknowledgeSelected {
         alerts: selected(),
