@@ -3,11 +3,18 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-/// The first of these processes that holds the socket of this local address.
+/// The kernel returns its table in pages, and omits rows if sockets close between two of them.
+const READS_MAX: usize = 5;
+
+/// The first of these processes that holds a socket with this local address.
 pub fn owner(local: SocketAddr, processes: &[u32]) -> Option<u32> {
-    let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
-    let socket = format!("socket:[{}]", inode(&table, local)?);
-    processes.iter().copied().find(|process| holds(*process, &socket))
+    (0..READS_MAX).find_map(|_| {
+        let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
+        inodes(&table, local).into_iter().find_map(|inode| {
+            let socket = format!("socket:[{inode}]");
+            processes.iter().copied().find(|process| holds(*process, &socket))
+        })
+    })
 }
 
 fn holds(process: u32, socket: &str) -> bool {
@@ -15,14 +22,15 @@ fn holds(process: u32, socket: &str) -> bool {
     files.flatten().any(|file| std::fs::read_link(file.path()).is_ok_and(|to| to.as_os_str() == socket))
 }
 
-/// The inode of the socket with this local address, in a table of the kernel's.
-fn inode(table: &str, local: SocketAddr) -> Option<&str> {
-    let IpAddr::V4(ip) = local.ip() else { return None };
+/// The inodes of the sockets with this local address, in a table of the kernel's. Connections to different peers can share
+/// one, also with connections that have closed.
+fn inodes(table: &str, local: SocketAddr) -> Vec<&str> {
+    let IpAddr::V4(ip) = local.ip() else { return Vec::new() };
     let wanted = format!("{:08X}:{:04X}", u32::from_le_bytes(ip.octets()), local.port());
-    table.lines().find_map(|line| {
-        let mut columns = line.split_whitespace();
-        (columns.nth(1)? == wanted).then(|| columns.nth(7)).flatten()
-    })
+    let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    rows.filter(|columns| columns.get(1) == Some(&&*wanted))
+        .filter_map(|columns| columns.get(9).copied())
+        .collect()
 }
 
 #[cfg(test)]
@@ -32,10 +40,10 @@ mod tests {
 
     #[test]
     fn the_kernels_table_is_read() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   0: 0B00007F:2384 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0 100\n";
+        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   0: 0B00007F:2384 0C00007F:0050 06 00000000:00000000 03:00000000 00000000     0        0 0 3 0\n   1: 0B00007F:2384 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0 100\n";
         let address = |text: &str| text.parse().expect("an address");
-        assert_eq!(inode(table, address("127.0.0.11:9092")), Some("4711"));
-        assert_eq!(inode(table, address("127.0.0.12:9092")), None);
+        assert_eq!(inodes(table, address("127.0.0.11:9092")), ["0", "4711"]);
+        assert!(inodes(table, address("127.0.0.12:9092")).is_empty());
     }
 
     #[test]

@@ -88,20 +88,6 @@ impl Receivers {
         format!("{}/{receiver}", self.server.url())
     }
 
-    /// Forgets the matching notifications that arrived after they and a newer one of their alert had been accepted. Returns their
-    /// number.
-    pub fn ignore_overtaken(&self, matches: impl Fn(&Notification) -> bool) -> usize {
-        let accepted = &mut self.state.lock().accepted;
-        let before = accepted.len();
-        let mut seen: BTreeMap<(String, String), BTreeSet<Time>> = BTreeMap::new();
-        accepted.retain(|notification| {
-            let times = seen.entry((notification.receiver.clone(), notification.id.clone())).or_default();
-            let is_overtaken = !times.insert(notification.time) && times.last() > Some(&notification.time);
-            !(is_overtaken && matches(notification))
-        });
-        before - accepted.len()
-    }
-
     pub fn set_down(&self, is_down: bool) {
         self.state.lock().is_down = is_down;
     }

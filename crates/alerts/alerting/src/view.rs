@@ -191,10 +191,10 @@ impl Alerting {
 
         let mut selection = QueueSelection::default();
         for (key, queue) in &queues {
-            if let [old, repeated, ..] = &queue[..]
-                && self.is_repeated_by_old_point(key, old, repeated)
+            if let [ending, repeated, ..] = &queue[..]
+                && self.is_repeated_by_old_point(key, ending, repeated)
             {
-                selection.obsolete.extend([old.id, repeated.id]);
+                selection.obsolete.extend([ending.id, repeated.id]);
             } else {
                 self.select_of_alert(view, queue, now, &mut selection);
             }
@@ -202,13 +202,12 @@ impl Alerting {
         Some(selection)
     }
 
-    /// Writes that have waited for the isolation can arrive out of order, or twice. An old point then ends a level that the
-    /// receiver has, and the next one raises it again.
-    fn is_repeated_by_old_point(&self, key: &GroupKey, old: &Delivery, repeated: &Delivery) -> bool {
+    /// Writes that have waited for the isolation can arrive out of order, or twice. One point then ends a level that the
+    /// receiver has, and the next one raises it again, although either of them goes back in time.
+    fn is_repeated_by_old_point(&self, key: &GroupKey, ending: &Delivery, repeated: &Delivery) -> bool {
         let Some(sent) = self.log.get(key).sent else { return false };
-        old.event.state.time < sent.time
-            && repeated.event.state.level == sent.level
-            && repeated.event.via.is_empty()
+        let times = [sent.time, ending.event.state.time, repeated.event.state.time];
+        !times.is_sorted() && repeated.event.state.level == sent.level && repeated.event.via.is_empty()
     }
 
     fn select_of_alert(

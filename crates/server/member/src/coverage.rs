@@ -106,6 +106,8 @@ pub struct Coverage {
     next: Vec<u64>,
     /// The clock of the latest write.
     pub written_at: Option<Time>,
+    /// The clock of the first write that has not waited for the isolation.
+    first_written_at: Option<Time>,
     began: Time,
 }
 
@@ -136,6 +138,10 @@ impl Baseline {
             spans.iter().filter_map(|(series, span)| Some(((shard, *series), span.cadence()?))).collect();
         let step = regular.len().div_ceil(SAMPLE_MAX).max(1);
         self.0.extend(regular.into_iter().step_by(step));
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
     }
 
     /// True if the cluster had no regular stream input.
@@ -216,7 +222,14 @@ impl Coverage {
     /// Begins with the entries that are logged from now on.
     pub fn new(baseline: Baseline, log: &Log, shards: u32, now: Time) -> Coverage {
         let next = (0..shards).map(|shard| tail::end(log, shard)).collect();
-        Coverage { baseline, spans: BTreeMap::new(), next, written_at: None, began: now }
+        Coverage {
+            baseline,
+            spans: BTreeMap::new(),
+            next,
+            written_at: None,
+            first_written_at: None,
+            began: now,
+        }
     }
 
     pub fn read_new_entries(&mut self, log: &Log) {
@@ -229,6 +242,10 @@ impl Coverage {
 
     fn add(&mut self, shard: u32, entry: &Entry) {
         self.written_at = self.written_at.max(Some(entry.clock));
+        if entry.clock > self.began + WAITING_WRITES {
+            self.first_written_at.get_or_insert(entry.clock);
+        }
+
         for (series, write) in tallies(entry) {
             let key = (shard, series);
             let Some(cadence) = self.baseline.0.get(&key) else { continue };
@@ -250,12 +267,13 @@ impl Coverage {
     /// Whether writers use this member, but none of the regular series has. If it had a share of the writes, they would.
     /// If some had come and left, its deadmen would report them.
     pub fn is_only_sporadic(&self, now: Time) -> bool {
-        if !self.spans.is_empty() || self.written_at <= Some(self.began + WAITING_WRITES) {
+        // Before the first write, this member may have been unreachable.
+        let Some(reachable_since) = self.first_written_at.filter(|_| self.spans.is_empty()) else {
             return false;
-        }
+        };
 
         let is_absent =
-            |cadence: &&Cadence| (now - self.began) as f64 > ABSENT_AFTER * cadence.interval as f64;
+            |cadence: &&Cadence| (now - reachable_since) as f64 > ABSENT_AFTER * cadence.interval as f64;
         self.baseline.0.values().filter(is_absent).count() * 2 > self.baseline.0.len()
     }
 

@@ -251,9 +251,10 @@ impl Intake {
         // Later writes are tracked, but earlier ones may not be in the log yet. One that fails closes the intake.
         let in_flight = self.with(|open| open.in_flight.values().cloned().collect::<Vec<_>>());
         join_all(in_flight.unwrap_or_default()).await;
-        tokio::task::block_in_place(|| {
-            shard::tail::read_recent(log, shard, TAIL_BYTES_MAX, |logged| newest.lock().note(logged));
+        let bytes = tokio::task::block_in_place(|| {
+            shard::tail::read_recent(log, shard, TAIL_BYTES_MAX, |logged| newest.lock().note(logged))
         });
+        tracing::debug!(shard, bytes, "read the end of the log for a backfill");
 
         self.with(|open| {
             // The series may have been freed meanwhile, or the intake reopened.

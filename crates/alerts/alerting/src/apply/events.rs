@@ -468,8 +468,15 @@ impl Alerting {
         };
         let is_routed = alert.is_firing() && self.topics.handlers(topic).iter().any(routes);
         alert.phase.routed = is_routed.then(|| alert.tags.clone());
-        self.topics.set_open(topic, true);
-        self.put_alert(topic, alert);
+
+        // Another task has resolved the ID while this one was stopped, and the node may never repeat its level.
+        let was_resolved = self.topics.latest(topic, id).is_some_and(|known| !known.is_firing());
+        if self.has_version_5 && was_resolved {
+            self.adopt(topic, alert);
+        } else {
+            self.topics.set_open(topic, true);
+            self.put_alert(topic, alert);
+        }
     }
 }
 

@@ -245,7 +245,7 @@ impl Alerting {
     }
 
     /// Sets a state that the topic's handlers have yet to catch up with.
-    fn adopt(&mut self, topic: &Name, alert: Alert) {
+    pub(super) fn adopt(&mut self, topic: &Name, alert: Alert) {
         let id = self.topics.shared_id(topic, &alert.state.id);
         for key in self.log.keys(topic, &id) {
             self.fall_behind(&key, self.topics.level(topic, &id));

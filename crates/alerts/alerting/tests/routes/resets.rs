@@ -122,6 +122,29 @@ fn a_node_that_continued_from_a_task_which_runs_again_does_not_resolve_its_alert
 }
 
 #[test]
+fn a_task_that_runs_again_pages_for_the_alert_that_another_task_has_resolved() {
+    let mut story = Story::with("post", json!({ "url": "u" }));
+    let of_owner = |purpose| {
+        move |event: &mut Event| {
+            event.purpose = purpose;
+            event.task = "owner".into();
+            event.topics = vec!["main:owner:alert2".into(), "cpu".into()];
+        }
+    };
+    story.until(10).report("a", Critical, of_owner(Purpose::Alert)).until(20);
+    story.apply(Command::CreateTask { task: task("owner", Status::Enabled), now: story.now });
+    story.report_of("other", Ok).until(30);
+
+    let id = "owner".into();
+    story.apply(Command::StartTask { id, continues: None, definition: Vec::new(), topics: Vec::new() });
+    story.report("a", Ok, |event| {
+        of_owner(Purpose::Restore)(event);
+        event.state.time = 0;
+    });
+    assert_eq!(story.until(50).got, ["20 h +a", "30 h -a", "40 h +a"]);
+}
+
+#[test]
 fn renaming_a_task_does_not_resolve_the_lower_level_of_its_alert() {
     let mut story =
         Story::routed(json!({"routes": [{"matchers": ["severity=critical"], "receiver": "chat"}]}));

@@ -21,9 +21,9 @@ impl Engine {
         for report in reports {
             let Report::Alert { topic, alert, .. } = report else { continue };
             let source = &alert.source;
-            let run_in = |engine: &Engine| engine.catalog().run(&source.task).map(|run| run.revision);
-            let is_edited = run_in(self) != run_in(isolated);
-            if is_edited || !notified.contains(&task_and_id(&alert)) {
+            // If an edit has taken its source away, the alert ends as an orphan.
+            let is_running = self.catalog().run(&source.task).is_some();
+            if !is_running || !notified.contains(&task_and_id(&alert)) {
                 continue;
             }
 
@@ -31,10 +31,10 @@ impl Engine {
             let is_adopted = match evidence.get(&(source.task.clone(), source.node.clone())) {
                 Some(Evidence::Query) => alert.level() != level,
                 // The cluster's own period may end a moment later. A lower level may only reflect this member's share.
-                Some(Evidence::Period) => {
+                Some(Evidence::Period | Evidence::Count) => {
                     alert.level() > level && !isolated.catalog().alerting().has_lost_track_of(&topic, &alert)
                 }
-                Some(Evidence::Point | Evidence::Count) | None => false,
+                Some(Evidence::Point) | None => false,
             };
             if is_adopted {
                 alerts.push((topic, *alert));

@@ -44,6 +44,7 @@ struct ViewMonitor {
 pub(super) fn start(isolated: &Engine, cluster: Arc<dyn Membership>) -> Result<(), Failure> {
     let host = &isolated.host;
     let baseline = fork::baseline(&host.recovery.state)?;
+    tracing::info!(series = baseline.len(), "judging this member's view by the series that wrote regularly");
     if baseline.is_empty() {
         // There is no stream of which it could get a part.
         return Ok(());

@@ -127,18 +127,12 @@ counted! {
         ShiftedByLatePoints,
         /// The event of a sum is missing, because a member with a share of the points has backfilled its window.
         SumOfShare,
-        /// A level was still queued in a member when it rejoined, and the cluster had a later event by the time of its backfill.
-        OvertakenBeforeBackfill,
-        /// A late duplicate from a member that crashed before it could report it.
-        LateDuplicateErased,
         /// A member with a full view reminds of an alert that it has confirmed, and whose recovery went to the cluster.
         ReminderAfterMove,
         /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.
         HeldBeforeRecorded,
         /// An edit has given a queue to another member while a notification was in flight.
         RepeatAfterRename,
-        /// The majority resolves a routed group in which an isolated member has sent another alert.
-        ResolvedBeforeMerge,
         /// An acknowledged point was lost in a blackout with `sync = interval`. If it is written again, so is its event.
         UnflushedPointLost,
     }

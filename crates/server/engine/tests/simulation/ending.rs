@@ -1,11 +1,10 @@
 //! The end of a story: ends all faults, and checks the results.
 
-use super::coverage::{Excuse, Path};
+use super::coverage::Path;
 use super::member::{Client, name};
 use super::oracle::{Evidence, Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
 use super::points::{self, ENDPOINTS, WRITERS, probe};
-use super::rejoins::event_key;
 use super::story::Story;
 use super::writers::write_lines;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,10 +58,6 @@ impl Story {
                 }
                 wrong.extend(super::excuses::unfounded());
                 return wrong;
-            }
-
-            if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
-                self.erase_late_duplicates();
             }
 
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
@@ -202,16 +197,11 @@ impl Story {
         }
 
         let rejoins = self.pager.as_ref().map(Pager::rejoins).unwrap_or_default();
-        let accepted =
-            agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
-        let overtaken = rejoins.overtaken(&accepted.collect());
-
         let mut faults = self.cluster.senders.faults();
         faults.unflushed.clone_from(&self.unflushed);
         let evidence = Evidence {
             faults,
             merged: rejoins.merged,
-            overtaken,
             has_share: rejoins.has_share,
             late_since: self.late_since(),
             isolated_since: times_by_host(|writer| self.log.first_isolated(writer)),
@@ -260,17 +250,6 @@ impl Story {
             let scattered = self.log.first_isolated(writer).filter(|_| self.is_scattered);
             if self.is_reordered { Some(0) } else { scattered }
         })
-    }
-
-    /// Forgets the old notifications that a former owner of a topic sent just before it crashed.
-    fn erase_late_duplicates(&self) {
-        let unreported = self.cluster.unreported.lock().clone();
-        let erased = self.receivers.ignore_overtaken(|notification| {
-            !notification.provisional && unreported.contains(&(notification.id.clone(), notification.time))
-        });
-        for _ in 0..erased {
-            Excuse::LateDuplicateErased.count();
-        }
     }
 
     /// Ends members that were removed from the cluster, as the server does.

@@ -22,15 +22,10 @@ impl Excuse {
             Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::SumOfShare => (AVAILABILITY, "skip the windows that its backfill closes"),
-            Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
-            Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
-            }
-            Excuse::ResolvedBeforeMerge => {
-                (AVAILABILITY, "The majority can resolve a routed group without knowing")
             }
             Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
         }
@@ -53,13 +48,9 @@ impl Excuse {
             | Excuse::ShiftedByLatePoints
             | Excuse::SumOfShare
             | Excuse::OutOfOrder
-            | Excuse::OvertakenBeforeBackfill
-            | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,
             Excuse::RepeatWithoutData => has_changed_owners,
             Excuse::HeldBeforeRecorded => has_changed_owners || Path::ProcessEnded.times() > 0,
-            // The sender, and the member that would have corrected it.
-            Excuse::LateDuplicateErased => has_changed_owners && Path::ProcessEnded.times() >= 2,
             Excuse::RepeatAfterRename => {
                 Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
             }

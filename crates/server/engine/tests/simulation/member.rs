@@ -7,9 +7,6 @@ use cluster::gossip::About;
 use cluster::raft::Timing;
 use engine::{ClusterOptions, Engine, IsolationOptions, Options};
 use futures::FutureExt;
-use model::Time;
-use parking_lot::Mutex;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
@@ -48,8 +45,6 @@ pub struct Cluster {
     pub isolate_after: Option<Duration>,
     /// Changes the options of each member.
     pub tune: fn(&mut Options),
-    /// Id and time of the alerts that a member still had to deliver or report when it crashed.
-    pub unreported: Arc<Mutex<BTreeSet<(String, Time)>>>,
     pub senders: Senders,
 }
 
@@ -250,10 +245,6 @@ impl Member {
         self.cluster.net.leave(self.id);
         super::coverage::Path::ProcessEnded.count();
 
-        let mut deliveries = engine.host.replicated.deliverer.unreported();
-        deliveries.extend(engine.catalog().deliveries());
-        let states = deliveries.iter().map(|delivery| &delivery.event.state);
-        self.cluster.unreported.lock().extend(states.map(|state| (state.id.clone(), state.time)));
         runtime.shutdown_background();
 
         if power_off {

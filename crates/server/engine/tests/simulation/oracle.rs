@@ -50,8 +50,6 @@ pub struct Evidence {
     pub faults: Faults,
     /// The deliveries that rejoining members reported.
     pub merged: BTreeSet<EventKey>,
-    /// See [`super::rejoins::Rejoins::overtaken`].
-    pub overtaken: BTreeSet<EventKey>,
     /// A member has backfilled its points as a share. Alerts on sums skip the windows that these close.
     pub has_share: bool,
     /// The time of the first point that may have reached the cluster after a later one, by host.

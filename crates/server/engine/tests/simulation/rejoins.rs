@@ -6,12 +6,10 @@ use alerting::view::Writers;
 use catalog::rejoin::Report;
 use engine::Engine;
 use model::{Level, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Default)]
 pub struct Rejoins {
-    /// The events that were still queued, each with its members.
-    queued: BTreeMap<EventKey, BTreeSet<u64>>,
     /// The deliveries to the sink that members had to merge into the cluster's log.
     pub merged: BTreeSet<EventKey>,
     /// A member has backfilled its points as a share.
@@ -34,12 +32,6 @@ impl Rejoins {
 
         let catalog = rejoining.catalog();
         seen.has_share = catalog.alerting().writers_throughout() == Writers::Shared;
-        for delivery in catalog.deliveries() {
-            let state = &delivery.event.state;
-            seen.queued
-                .insert(event_key(&state.id, state.time, state.level), [engine.host.replicated.me].into());
-        }
-
         for report in catalog.alerting().reports_after(0) {
             let Report::Alert { alert, entries, .. } = report else { continue };
             let receivers = catalog.alerting().log.receivers();
@@ -52,36 +44,7 @@ impl Rejoins {
     }
 
     pub fn include(&mut self, other: Rejoins) {
-        for (event, members) in other.queued {
-            self.queued.entry(event).or_default().extend(members);
-        }
         self.merged.extend(other.merged);
         self.has_share |= other.has_share;
     }
-
-    /// The queued events that the cluster never accepted, because it had a later one from another member. A later event in the
-    /// same member's queue does not count: a backfill must keep their order.
-    pub fn overtaken(&self, accepted: &BTreeSet<EventKey>) -> BTreeSet<EventKey> {
-        let is_overtaken = |(event, members): &(&EventKey, &BTreeSet<u64>)| {
-            let next =
-                accepted.range(*event..).next().filter(|(id, time, _)| *id == event.0 && *time > event.1);
-            next.is_some_and(|next| self.queued.get(next).is_none_or(|others| !others.is_subset(members)))
-        };
-        self.queued.iter().filter(is_overtaken).map(|(event, _)| event.clone()).collect()
-    }
-}
-
-#[test]
-fn only_a_later_event_of_another_member_overtakes() {
-    let firing = event_key("a", 0, Level::Critical);
-    let recovery = event_key("a", 1_000_000_000, Level::Ok);
-    let is_overtaken = |recovered_in: u64, accepted: &[&EventKey]| {
-        let queued = [(firing.clone(), [1].into()), (recovery.clone(), [recovered_in].into())];
-        let rejoins = Rejoins { queued: queued.into(), ..Rejoins::default() };
-        rejoins.overtaken(&accepted.iter().copied().cloned().collect()).contains(&firing)
-    };
-    assert!(is_overtaken(2, &[&recovery]));
-    assert!(!is_overtaken(1, &[&recovery]));
-    assert!(!is_overtaken(2, &[&firing, &recovery]));
-    assert!(!is_overtaken(2, &[]));
 }

@@ -42,7 +42,6 @@ pub fn cluster(initial_members: u64, sync: Sync, isolate_after: Option<Duration>
         cards: Cards::default(),
         tune: |_| {},
         senders: Default::default(),
-        unreported: Default::default(),
         sync,
         flush_time: Duration::ZERO,
         initial_members,

@@ -71,7 +71,6 @@ impl Story {
             cards: Cards::default(),
             tune: |_| {},
             senders: Default::default(),
-            unreported: Default::default(),
             sync: if chance.one_in(2) {
                 store::Sync::Always
             } else {

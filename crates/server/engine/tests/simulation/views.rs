@@ -1,9 +1,11 @@
 //! What receivers get from an isolated member, for each way in which writers can choose their members.
 
 use super::freshness::{DELAY, with_timers};
+use super::points::task;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::story::Story;
 use super::writers::write_lines;
+use engine::TaskChange;
 use engine::clock::wall;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -180,6 +182,23 @@ fn a_retry_that_repeats_old_points_is_no_new_incident() {
 }
 
 #[test]
+fn an_old_point_behind_a_recovery_is_no_new_incident() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.set("h0", CRITICAL).run(2, IN_TURN).await;
+        fleet.cut_off_third().await;
+        for (level, second) in [(OK, fleet.second + 2), (CRITICAL, fleet.second + 1)] {
+            let line = point("m", "h0", level, second);
+            write_lines(&fleet.scene.client(3), line.clone(), line).await.unwrap();
+        }
+
+        sleep(Duration::from_secs(10)).await;
+        fleet.assert_quiet(&["script"]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
 fn a_lower_level_opens_the_incident_if_the_higher_one_has_not_arrived() {
     super::scene(async || {
         let mut fleet = Fleet::open().await;
@@ -324,7 +343,7 @@ fn a_member_that_gets_only_sporadic_points_resolves_their_alerts() {
         fleet.cut_off_third().await;
         for level in [CRITICAL, OK, CRITICAL] {
             fleet.scene.write(3, &["job"], level).await;
-            fleet.run(5, TO_MAJORITY).await;
+            fleet.run(7, TO_MAJORITY).await;
         }
         assert_eq!(fleet.provisional("script"), ["job CRITICAL", "job OK", "job CRITICAL"]);
         assert!(fleet.provisional("deadman").iter().all(|alert| alert.starts_with("job")));
@@ -429,31 +448,54 @@ fn the_rejoin_of_a_member_with_a_partial_view_does_not_postpone_a_deadman() {
     });
 }
 
+/// Only the isolated member closes a window, whose points it reduces with `function`. `edit` is added to the script meanwhile.
+async fn rejoin_with_an_alert_from_a_window(function: &str, edit: Option<&str>) {
+    let mut scene = Scene::open(3).await;
+    let alert = alert_script("w", &format!("|window().period(10s).every(10s){function}"));
+    let script = format!("{alert}.post('{}')", scene.story.receivers.url("window"));
+    scene.story.define_task("window", &script).await.unwrap();
+    scene.story.prepare().await.unwrap();
+    scene.story.isolate(3).await;
+
+    for member in [3; 11].into_iter().chain([1]) {
+        scene.write_to(member, "w", &["a"], CRITICAL).await;
+    }
+    scene.story.receivers.wait_for("window", "a", CRITICAL).await;
+    if let Some(edit) = edit {
+        let script = Some(task("window", &format!("{script}{edit}")).script);
+        let edit = async move |engine: std::sync::Arc<engine::Engine>| {
+            engine.update_task("window", TaskChange { script, ..TaskChange::default() }).await.unwrap();
+            engine.reload_task("window", false).await.unwrap();
+        };
+        scene.on(1, edit).await;
+    }
+    scene.settle().await;
+    assert_eq!(scene.story.receivers.levels("window", "a"), [CRITICAL]);
+
+    for _ in 0..11 {
+        scene.write_to(1, "w", &["a"], OK).await;
+    }
+    scene.settle().await;
+    scene.story.receivers.wait_for("window", "a", OK).await;
+    assert_eq!(scene.story.receivers.levels("window", "a"), [CRITICAL, OK]);
+    scene.story.close().await;
+}
+
 #[test]
 fn an_alert_from_a_window_that_only_the_isolated_member_has_closed_survives_the_rejoin() {
-    super::scene(async || {
-        let mut scene = Scene::open(3).await;
-        let alert = alert_script("w", "|window().period(10s).every(10s)|mean('v').as('v')");
-        let script = format!("{alert}.post('{}')", scene.story.receivers.url("window"));
-        scene.story.define_task("window", &script).await.unwrap();
-        scene.story.prepare().await.unwrap();
-        scene.story.isolate(3).await;
+    super::scene(async || rejoin_with_an_alert_from_a_window("|mean('v').as('v')", None).await);
+}
 
-        for member in [3; 11].into_iter().chain([1]) {
-            scene.write_to(member, "w", &["a"], CRITICAL).await;
-        }
-        scene.story.receivers.wait_for("window", "a", CRITICAL).await;
-        scene.settle().await;
-        assert_eq!(scene.story.receivers.levels("window", "a"), [CRITICAL]);
+#[test]
+fn an_alert_from_a_sum_survives_the_rejoin() {
+    let sum = r#"|sum('v')|eval(lambda: "sum" / 10.0).as('v')"#;
+    super::scene(async move || rejoin_with_an_alert_from_a_window(sum, None).await);
+}
 
-        for _ in 0..11 {
-            scene.write_to(1, "w", &["a"], OK).await;
-        }
-        scene.settle().await;
-        scene.story.receivers.wait_for("window", "a", OK).await;
-        assert_eq!(scene.story.receivers.levels("window", "a"), [CRITICAL, OK]);
-        scene.story.close().await;
-    });
+#[test]
+fn an_alert_from_a_window_survives_the_rejoin_although_its_task_was_edited() {
+    let edit = Some(".message('edited')");
+    super::scene(async move || rejoin_with_an_alert_from_a_window("|mean('v').as('v')", edit).await);
 }
 
 #[test]

@@ -23,8 +23,7 @@ fn writes(second: i64) -> impl Iterator<Item = (u32, Entry)> {
     })
 }
 
-/// The census in each second of an isolation. `arrives` gets a host and the seconds since the start.
-fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<Census> {
+fn coverage() -> Coverage {
     let mut spans = BTreeMap::new();
     for (_, entry) in (0..ISOLATED_AT).flat_map(writes) {
         add_all(&mut spans, &entry);
@@ -32,8 +31,19 @@ fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<Census> {
     let mut baseline = Baseline::default();
     baseline.add_sample(0, &spans);
 
-    let mut coverage =
-        Coverage { baseline, spans: BTreeMap::new(), next: Vec::new(), written_at: None, began: 0 };
+    Coverage {
+        baseline,
+        spans: BTreeMap::new(),
+        next: Vec::new(),
+        written_at: None,
+        first_written_at: None,
+        began: ISOLATED_AT * SECOND,
+    }
+}
+
+/// The census in each second of an isolation. `arrives` gets a host and the seconds since the start.
+fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<Census> {
+    let mut coverage = coverage();
     let mut results = Vec::new();
     for second in 0..600 {
         for (_, entry) in writes(ISOLATED_AT + second).filter(|(host, _)| arrives(*host, second)) {
@@ -97,4 +107,14 @@ fn series_that_report_at_random_are_not_steady() {
         spans.values().filter(|span| span.is_steady()).count()
     };
     assert_eq!([steady(1), steady(10)], [HOSTS as usize, 0]);
+}
+
+#[test]
+fn regular_series_count_as_absent_only_once_the_member_is_reachable() {
+    let mut coverage = coverage();
+    let reachable_at = 600 * SECOND;
+    coverage.add(0, &Entry { clock: reachable_at, ..Entry::default() });
+
+    assert!(!coverage.is_only_sporadic(reachable_at + 5 * FLUSH * SECOND));
+    assert!(coverage.is_only_sporadic(reachable_at + 6 * FLUSH * SECOND));
 }

@@ -53,9 +53,13 @@ pub fn compare(
 }
 
 impl Comparison<'_> {
+    /// The reference's latest event at a time. A side that lacks its point sends it at a later one.
+    fn event_at(&self, time: &str) -> Option<&EventKey> {
+        self.expected.keys().copied().rfind(|(_, since, _)| since.as_str() <= time)
+    }
+
     fn level_at(&self, time: &str) -> &str {
-        let last = self.expected.keys().rfind(|(_, since, _)| since.as_str() <= time);
-        last.map_or(OK, |(.., level)| level)
+        self.event_at(time).map_or(OK, |(.., level)| level)
     }
 
     fn follows_late_point(&self, time: &str) -> bool {
@@ -81,12 +85,16 @@ impl Comparison<'_> {
     /// A side that lacks the point of an event sends it at a later point, under another key. The cluster and each isolation
     /// may do so once, and once more for each power failure that can have lost the point.
     fn check_shifted_copies(&mut self, arrival: &Arrival) {
-        let stands_for =
-            |copy: &Arrival| self.expected.keys().rposition(|(_, time, _)| time.as_str() <= copy.time());
+        // An event can bring the receiver back from an isolated member's level before a correction does.
+        let is_contradicted = |last: &&Arrival| last.is_provisional() && last.level() != arrival.level();
+        if !arrival.is_provisional() && self.earlier.last().is_some_and(is_contradicted) {
+            return;
+        }
+
         let is_copy = |other: &&Arrival| {
             !other.is_correction()
                 && other.is_provisional() == arrival.is_provisional()
-                && stands_for(other) == stands_for(arrival)
+                && self.event_at(other.time()) == self.event_at(arrival.time())
         };
         let copies = self.earlier.iter().copied().chain([arrival]).filter(is_copy);
         let times = BTreeSet::from_iter(copies.map(Arrival::time));
@@ -151,7 +159,7 @@ impl Comparison<'_> {
     fn check_previous_level(&mut self, arrival: &Arrival) {
         let previous = arrival.event["previousLevel"].as_str().expect("a level");
         let is_expected =
-            self.expected.get(&arrival.key).is_some_and(|event| event["previousLevel"] == previous);
+            self.event_at(arrival.time()).is_some_and(|key| self.expected[key]["previousLevel"] == previous);
         let is_copy = self
             .earlier
             .iter()
@@ -224,14 +232,7 @@ impl Comparison<'_> {
         // A partial view sends no lower level of an open incident.
         let before = self.expected.keys().rfind(|(_, since, _)| since < time);
         let is_lower = before.is_some_and(|(.., before)| before == CRITICAL && level != CRITICAL);
-        if is_lower && later.clone().any(|other| other.is_provisional()) {
-            return Some(Excuse::MissingBeforeProvisional);
-        }
-
-        let mut queued =
-            self.evidence.overtaken.iter().filter(|(alert_id, _, queued)| (alert_id, queued) == (id, level));
-        let is_overtaken = queued.any(|(_, time, _)| later.clone().any(|other| other.time() > time.as_str()));
-        is_overtaken.then_some(Excuse::OvertakenBeforeBackfill)
+        (is_lower && later.any(|other| other.is_provisional())).then_some(Excuse::MissingBeforeProvisional)
     }
 
     /// A receiver that deduplicates by key must end with the alert's level.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::simulation::block_on;
-use test_engine::receivers::{CRITICAL, OK, WARNING};
+use test_engine::receivers::{OK, WARNING};
 
 /// The notifications of a run without faults, to be altered.
 #[derive(Clone)]
@@ -80,21 +80,6 @@ fn a_differing_provisional_event_excuses_no_other() {
     assert_eq!(wrong(|_| {}), "");
     assert!(wrong(|run| run.nth("windows/h3", 2).event["duration"] = 1.into()).contains("differs"));
     assert!(wrong(|run| run.nth("windows/h3", 1).key.2 = OK.into()).contains("when it was CRITICAL"));
-}
-
-#[test]
-fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived() {
-    let run = Run::new();
-    let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == CRITICAL;
-    let queued = BTreeSet::from_iter(run.reference.events.keys().filter(|key| is_missing(key)).cloned());
-    let is_accepted = |arrives: &dyn Fn(&EventKey) -> bool, queued: &BTreeSet<EventKey>| {
-        let evidence = Evidence { overtaken: queued.clone(), ..late_since("h0", "") };
-        let wrong = run.wrong(&evidence, |run| run.arrivals.retain(|arrival| arrives(&arrival.key)));
-        !wrong.contains(r#""CRITICAL") was never notified"#)
-    };
-    assert!(is_accepted(&|key| !is_missing(key), &queued));
-    assert!(!is_accepted(&|key| !is_missing(key), &BTreeSet::new()));
-    assert!(!is_accepted(&|key| key.0 != "levels/h0" || Some(key) < queued.first(), &queued));
 }
 
 #[test]

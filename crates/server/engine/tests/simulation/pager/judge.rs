@@ -52,8 +52,6 @@ pub struct Judge {
     isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
-    /// Those that an isolated member has sent.
-    unmerged: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
     pub rejoins: Rejoins,
@@ -76,7 +74,6 @@ impl Judge {
             has_full_view: false,
             isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
-            unmerged: BTreeSet::new(),
             queues: BTreeMap::new(),
             rejoins: Rejoins::default(),
             status: 200,
@@ -147,7 +144,6 @@ impl Judge {
 
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
-        self.unmerged.retain(is_open);
         views.retain(|view| view.is_delivering || !view.is_isolated);
 
         self.replicating.retain(|id, (first, observed)| {
@@ -180,10 +176,9 @@ impl Judge {
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
 
         let is_routed = body["alerts"].is_array();
-        let excuses = self.excuses(endpoint, &got, is_routed, is_provisional);
+        let excuses = self.excuses(endpoint, &got, is_provisional);
         for (id, _) in got.firing.iter().filter(|_| is_routed) {
             self.unlogged.insert(*id, failures());
-            self.unmerged.extend(is_provisional.then_some(id));
         }
 
         let model = self.model();
@@ -217,18 +212,12 @@ impl Judge {
         &mut self,
         endpoint: &str,
         got: &Notification,
-        is_routed: bool,
         is_provisional: bool,
     ) -> Vec<(Property, Excuse)> {
         let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
-        let incident = self.model.endpoints[endpoint].incidents.get(&got.incident);
-        let is_split =
-            incident.is_some_and(|incident| incident.open.keys().any(|id| self.unmerged.contains(id)));
-
         let is_from_full_view = is_provisional && self.has_full_view;
         let excuses = [
             (is_from_full_view && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
-            (!is_provisional && is_routed && is_split, Property::FalseRecovery, Excuse::ResolvedBeforeMerge),
             (
                 self.repeats_under_another_name(endpoint, &got.key),
                 Property::Duplicate,
