@@ -21,7 +21,7 @@ TASKS = int(os.environ.get("TASKS", 1000))
 ALERTS = int(os.environ.get("ALERTS", 100_000))
 PAGES = ["", "?topic=t7", "?by=host", "?q=H17", "alert?topic=t7&id=task7/h7", "tasks", "tasks/task7", "tasks/task7/alert2"]
 PAGES += ["cluster", "history", "silences", "silences?match=host%3Dh7", "receivers", "routes", "tables", "start"]
-PAGES += ["why?task=task7&q=host%3Dh7", "noisy", "targets"]
+PAGES += ["why?task=task7&q=host%3Dh7", "noisy", "targets", "host?name=h7", "host?name=none", "why?q=host%3Dh7"]
 OPEN_PAGES, OPEN_S = 10, 60
 SCRIPT = """stream
     |from().measurement('m{n}').groupBy('host')

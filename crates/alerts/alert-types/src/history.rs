@@ -13,7 +13,7 @@ pub const CHANGES_MAX: usize = 10_000;
 /// Changes of one event id. An alert that flaps must not push out all others.
 pub const CHANGES_OF_ALERT_MAX: usize = 100;
 
-const BYTES_MAX: usize = 16 << 20;
+pub const BYTES_MAX: usize = 16 << 20;
 
 /// Bytes of the message that is kept.
 pub const MESSAGE_BYTES_MAX: usize = 500;

@@ -13,10 +13,23 @@ pub enum Unit {
     Bytes,
     Seconds,
     Milliseconds,
+    Hours,
 }
 
-/// The unit of a field, by the naming conventions of Telegraf and Prometheus.
-pub fn unit_of(field: &str) -> Unit {
+/// The unit of a field. `word` follows its value in a message, and may be empty.
+pub fn unit_of(field: &str, word: &str) -> Unit {
+    match word {
+        "%" | "percent" => Unit::Percent,
+        "B" | "bytes" => Unit::Bytes,
+        "s" | "seconds" => Unit::Seconds,
+        "ms" | "milliseconds" => Unit::Milliseconds,
+        "h" | "hours" => Unit::Hours,
+        _ => unit_in_name(field),
+    }
+}
+
+/// By the naming conventions of Telegraf and Prometheus.
+fn unit_in_name(field: &str) -> Unit {
     if field.contains(['"', ' ']) {
         return Unit::None;
     }
@@ -43,6 +56,7 @@ pub fn number(value: f64, unit: Unit) -> String {
         Unit::Percent => (1.0, &["%"], f64::INFINITY),
         Unit::Seconds => (1.0, &[" s"], f64::INFINITY),
         Unit::Milliseconds => (1.0, &[" ms"], f64::INFINITY),
+        Unit::Hours => (1.0, &[" h"], f64::INFINITY),
     };
 
     let power =
@@ -127,7 +141,7 @@ mod tests {
             (r#""a_bytes" / "b_bytes""#, -0.0, "0"),
             ("tiny", 1.234_56e-9, "1.235e-9"),
         ] {
-            assert_eq!(number(value, unit_of(field)), expected);
+            assert_eq!(number(value, unit_of(field, "")), expected);
         }
     }
 }

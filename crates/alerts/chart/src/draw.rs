@@ -1,6 +1,6 @@
 //! Draws a chart with plotters.
 
-use crate::axes::{Axes, drawable, number, unit_of};
+use crate::axes::{Axes, drawable, number};
 use crate::{COLORS, Chart, clock};
 use model::Level;
 use plotters::coord::Shift;
@@ -71,7 +71,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     FONTS.call_once(|| drop(register_font(FONT, FontStyle::Normal, dejavu::sans::regular())));
 
     let axes = Axes::of(chart)?;
-    let unit = unit_of(&chart.title);
+    let unit = chart.unit();
     let width = area.dim_in_pixel().0;
     let font = |color: RGBColor| (FONT, 15).into_font().color(&color);
 
@@ -153,6 +153,7 @@ mod tests {
     fn chart(points: Vec<(i64, f64)>) -> Chart {
         Chart {
             title: "used_percent".into(),
+            unit_word: String::new(),
             lines: vec![Line { name: "<a>".into(), points }],
             thresholds: vec![Threshold { level: Level::Critical, value: 90.0 }],
             changes: vec![LevelMark { time: 20 * MINUTE, level: Level::Critical }],

@@ -14,8 +14,10 @@ pub const COLORS: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Chart {
-    /// What is plotted, such as a field's name. It also decides the unit: see [`unit_of`].
+    /// What is plotted, such as a field's name.
     pub title: String,
+    /// What follows the value in the alert's message.
+    pub unit_word: String,
     pub lines: Vec<Line>,
     pub thresholds: Vec<Threshold>,
     /// Level changes of an alert, in order of time. The time between them is shaded.
@@ -25,6 +27,10 @@ pub struct Chart {
 }
 
 impl Chart {
+    pub fn unit(&self) -> Unit {
+        unit_of(&self.title, &self.unit_word)
+    }
+
     /// The points of all lines that can be drawn.
     pub fn points(&self) -> impl Iterator<Item = (Time, f64)> {
         self.lines.iter().flat_map(|line| &line.points).copied().filter(|(_, value)| value.is_finite())

@@ -6,7 +6,7 @@ use crate::service_test;
 use alert_types::Delivery;
 use config::Config;
 use model::TagSet;
-use routing::Notification;
+use routing::{Notification, Routes};
 
 /// The text of a link or button.
 pub(crate) const LABEL: &str = "Open in Farad";
@@ -27,6 +27,12 @@ impl Links {
     pub fn new(config: &Config) -> Links {
         let base = config.farad.external_url.trim_end_matches('/');
         Links { base: (!base.is_empty()).then(|| base.to_owned()) }
+    }
+
+    /// Uses the routing tree's address if the configuration has none.
+    pub fn or_of_tree(self, routes: &Routes) -> Links {
+        let of_tree = routes.external_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
+        Links { base: self.base.or(of_tree) }
     }
 
     pub fn base(&self) -> Option<&str> {

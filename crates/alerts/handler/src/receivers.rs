@@ -134,6 +134,12 @@ pub fn check(routes: &Routes, findings: Findings) -> Findings {
         compile(routes, integration, Some(&sample), &problems);
     }
 
+    if let Some(Err(why)) = routes.external_url.as_deref().map(config::check_external_url) {
+        let file = Section::new(&routes.document, Vec::new(), &problems);
+        file.accept_all();
+        file.report(&[Routes::URL_KEY], why);
+    }
+
     drop(global);
     let mut findings = problems.into_inner();
     findings.warnings.extend(routing::secrets::placeholders(&routes.document));
@@ -164,14 +170,16 @@ fn compile(
 /// The handler of an integration in the current tree.
 pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
     let option = |name: &str| spec.options.get(name).and_then(|value| value.as_str()).unwrap_or_default();
-    let found = services.routes.load_full().and_then(|routes| {
+    let routes = services.routes.load_full();
+    let found = routes.as_ref().and_then(|routes| {
         let integrations = routes.receivers.get(option("receiver"))?;
         let integration =
             integrations.iter().find(|integration| *integration.id == *option("integration"))?;
-        Some((compile(&routes, integration, None, &Problems::default())?, integration.send_resolved))
+        let sender = compile(routes, integration, None, &Problems::default())?;
+        Some((routes, sender, integration.send_resolved))
     });
 
-    let Some((Sender { kind, connect }, send_resolved)) = found else {
+    let Some((routes, Sender { kind, connect }, send_resolved)) = found else {
         // The receiver may only have been renamed. After a failed attempt, the planner withdraws or readdresses the delivery.
         return crate::web::unusable("the routing tree no longer has it".to_owned());
     };
@@ -179,7 +187,7 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
         return Err(BuildError::Disabled(kind.to_owned()));
     }
 
-    let handler = connect(services, IntegrationContext::new(services, send_resolved))?;
+    let handler = connect(services, IntegrationContext::new(services, routes, send_resolved))?;
     Ok(Arc::new(IntegrationClient { handler, kind, send_resolved }))
 }
 

@@ -3,6 +3,7 @@
 mod all;
 mod condition;
 mod delivery;
+mod hints;
 mod input;
 mod suggest;
 mod values;
@@ -51,8 +52,7 @@ impl Case<'_> {
     /// See [`Explanation::watches`].
     fn watches(&self) -> Option<bool> {
         let has_own_group = self.group().is_some() && self.ungrouped_tags().is_empty();
-        let has_arrivals = self.summary.arrived.values().any(|activity| activity.periods().next().is_some());
-        let watches = has_own_group || has_arrivals;
+        let watches = has_own_group || has_arrivals(&self.summary);
         (watches || self.is_complete).then_some(watches)
     }
 
@@ -61,6 +61,10 @@ impl Case<'_> {
         let is_absent = |tag: &&str| self.group().is_some_and(|entry| entry.group.tags.get(tag).is_none());
         self.matchers.iter().map(|(tag, _)| &**tag).filter(is_absent).collect()
     }
+}
+
+fn has_arrivals(summary: &TaskSummary) -> bool {
+    summary.arrived.values().any(|activity| activity.periods().next().is_some())
 }
 
 fn step(stage: Stage, stop: Option<Stop>, text: impl Into<String>) -> Step {

@@ -33,6 +33,8 @@ pub struct Routes {
     pub severities: Severities,
     /// `None` keeps that of the installation.
     pub urgency: Option<Urgency>,
+    /// The address in links, unless the server's configuration has one. The `handler` crate checks it.
+    pub external_url: Option<String>,
     pub library: Arc<Library>,
     /// How long a received alert without an end lasts, in nanoseconds.
     pub resolve_timeout: Option<i64>,
@@ -67,6 +69,9 @@ impl Routes {
     /// The key that selects the default titles of notifications.
     pub const TITLES_KEY: &str = "default_titles";
 
+    /// The key of [`Self::external_url`] in the file.
+    pub const URL_KEY: &str = "external_url";
+
     /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
     pub fn read(mut document: Value) -> (Routes, Findings) {
         let problems = Problems::default();
@@ -89,6 +94,7 @@ impl Routes {
             _ => Err("expected alertmanager or level".to_owned()),
         });
 
+        let external_url = file.filled(Routes::URL_KEY);
         for key in IGNORED.iter() {
             file.ignore(key, "it does not affect notifications");
         }
@@ -127,6 +133,7 @@ impl Routes {
             receivers,
             severities,
             urgency,
+            external_url,
             library,
             resolve_timeout,
             inhibit_rules,

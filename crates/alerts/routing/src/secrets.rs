@@ -99,7 +99,8 @@ pub fn for_alertmanager(document: &Value) -> Value {
 
     if let Some(sections) = document.as_object_mut() {
         sections.retain(|key, _| {
-            !["severities", "default_urgency", "default_titles", "templates"].contains(&key.as_str())
+            !["severities", "default_urgency", "default_titles", "external_url", "templates"]
+                .contains(&key.as_str())
         });
     }
     document

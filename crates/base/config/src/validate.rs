@@ -8,6 +8,8 @@ mod notifications;
 mod secret;
 mod server;
 
+pub use notifications::check_external_url;
+
 use crate::problem::{Origin, Problem};
 use crate::setting::{Shape, Table};
 use crate::tables::Config;

@@ -16,6 +16,6 @@ pub use backoff::Backoff;
 pub use budget::MemoryBudget;
 pub use connections::ConnectionLimit;
 pub use failure::Failure;
-pub use plan::{MemoryPlan, Share};
+pub use plan::{HISTORY_BYTES, MemoryPlan, Share};
 pub use pulse::pulse;
 pub use throttle::LogThrottle;

@@ -16,6 +16,8 @@ const EVENTS_BYTES_MAX: u64 = 64 << 20;
 /// Bounds what charts add to checkpoints.
 const CHARTS_BYTES_MAX: u64 = 64 << 20;
 const SUMMARIES_BYTES_MAX: u64 = 256 << 20;
+/// The history is replicated, so it cannot depend on the memory of one member.
+pub const HISTORY_BYTES: u64 = 16 << 20;
 const OUTBOX_BYTES_MIN: u64 = 128 << 20;
 const OUTBOX_BYTES_MAX: u64 = 1 << 30;
 
@@ -50,11 +52,13 @@ pub enum Share {
     Charts,
     /// The last day of each series and group, for `kapacitor why`.
     Summaries,
+    /// The level changes of alerts, with their timelines.
+    History,
 }
 
 impl Share {
     /// Every share with its label in `/metrics`, in the order of the variants.
-    pub const ALL: [(Share, &str); 17] = [
+    pub const ALL: [(Share, &str); 18] = [
         (Share::TaskState, "task_state"),
         (Share::Series, "series"),
         (Share::Alerts, "alerts"),
@@ -72,6 +76,7 @@ impl Share {
         (Share::Events, "events"),
         (Share::Charts, "charts"),
         (Share::Summaries, "summaries"),
+        (Share::History, "history"),
     ];
 
     /// The reservation and the maximum in a process with `total` bytes.
@@ -84,7 +89,9 @@ impl Share {
             Share::TaskState => fixed((total - SERVER_BYTES.min(total / 2)) / 4),
             Share::Series | Share::Alerts | Share::ScrapeTargets => fixed(total / 8),
             Share::Outbox => fixed((total / 16).clamp(OUTBOX_BYTES_MIN, OUTBOX_BYTES_MAX)),
-            Share::Input => borrowing(total / 8, (total / 4).min(INPUT_BYTES_MAX)),
+            Share::Input => {
+                borrowing(total / 8 - HISTORY_BYTES.min(total / 16), (total / 4).min(INPUT_BYTES_MAX))
+            }
             Share::InfluxResponses => borrowing(total / 32, (total / 8).min(INPUT_BYTES_MAX / 2)),
             Share::Responses | Share::Compilation => borrowing(total / 32, total / 8),
             Share::CompiledTasks => borrowing(total / 32, total / 4),
@@ -93,6 +100,7 @@ impl Share {
             Share::Events => fixed((total.saturating_sub(SERVER_BYTES) / 64).min(EVENTS_BYTES_MAX)),
             Share::Charts => optional(CHARTS_BYTES_MAX),
             Share::Summaries => optional(SUMMARIES_BYTES_MAX),
+            Share::History => fixed(HISTORY_BYTES),
         }
     }
 }
@@ -167,7 +175,7 @@ mod tests {
         let maxima = Share::ALL.map(|(share, _)| plan.max(share) / MIB);
         assert_eq!(
             maxima,
-            [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60, 52, 52]
+            [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60, 52, 52, 16]
         );
     }
 

@@ -53,6 +53,16 @@ impl Actor {
         Ok(self.engine().delete_table(name).await?)
     }
 
+    /// Refuses to replace a tree.
+    pub async fn create_routes(&self, document: serde_json::Value) -> Result<(), ApiError> {
+        self.authorize(&Method::PUT, "/alerts/routes")?;
+        if self.engine().catalog().routes().is_some() {
+            return Err(ApiError::invalid("a routing tree exists already"));
+        }
+        self.engine().set_routes(document, false).await?;
+        Ok(())
+    }
+
     /// Returns warnings about the services that no longer work.
     pub async fn change_config(
         &self,

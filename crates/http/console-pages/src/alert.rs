@@ -146,7 +146,7 @@ fn facts(detail: &Detail) -> Markup {
         dl.tiles {
             @if let Some((time, _)) = seen { div { dt { "Last seen" } dd { b { (moment(time)) } "or shortly before" } } }
             @if let Some((chart, (time, value))) = latest {
-                @let number = |value| chart::number(value, chart::unit_of(&chart.title));
+                @let number = |value| chart::number(value, chart.unit());
                 div { dt { "Latest value" } dd { b { (number(value)) } (moment(time)) } }
                 @for threshold in chart.thresholds.iter().filter(|threshold| threshold.level == detail.alert.level) {
                     div { dt { "Threshold" } dd { b { (number(threshold.value)) } (short(&chart.title, 40)) } }

@@ -59,7 +59,7 @@ pub fn figure(chart: &Chart) -> Markup {
 
     let values = || chart.points().map(|(_, value)| value);
     let [low, high] = [values().fold(f64::MAX, f64::min), values().fold(f64::MIN, f64::max)]
-        .map(|value| chart::number(value, chart::unit_of(&chart.title)));
+        .map(|value| chart::number(value, chart.unit()));
     let summary = format!("Chart of {}, between {low} and {high}", short(&chart.title, 100));
 
     html! {

@@ -177,7 +177,7 @@ pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values
         span.segments {
             @for (value, name) in values {
                 a href=(query.with(parameter, value).on(path))
-                    aria-current=[(query.get(parameter) == *value).then_some("true")] { (name) }
+                    aria-current=[(query.get(parameter) == *value).then_some("true")] { (shown(name)) }
             }
         }
     }

@@ -3,7 +3,7 @@
 mod form;
 
 pub(crate) use form::field;
-pub use form::{Field, Input, NewReceiver, Sort, edit, new};
+pub use form::{Field, Input, Kind, NewReceiver, Sort, edit, new};
 
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};

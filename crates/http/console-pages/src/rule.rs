@@ -33,6 +33,7 @@ pub struct Group {
     pub search: String,
     /// What its alert compares.
     pub title: String,
+    pub unit: chart::Unit,
     /// Infinite for a forecast that never reaches its threshold.
     pub value: Option<f64>,
     pub thresholds: Vec<(Level, f64)>,
@@ -89,7 +90,7 @@ pub fn groups(task: &str, groups: &Groups) -> Markup {
 }
 
 fn row(task: &str, group: &Group, has_title: bool) -> Markup {
-    let number = |value: f64| chart::number(value, chart::unit_of(&group.title));
+    let number = |value: f64| chart::number(value, group.unit);
     let tags: Vec<String> = group.tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let name =
         if tags.is_empty() { "All series".to_owned() } else { short(&tags.join(" "), 200).into_owned() };

@@ -1,7 +1,7 @@
 //! The first run: enables the library's rules for an agent whose data arrives, with a receiver for their alerts.
 
 use crate::frame::choices;
-use crate::receivers::{Field, field, handler_address};
+use crate::receivers::{Field, Input, field, handler_address};
 use crate::text::{plural, shown};
 use crate::url::{Query, page};
 use maud::{Markup, html};
@@ -18,21 +18,35 @@ pub struct Offer {
 }
 
 pub struct Setup {
-    /// `set`, and the `kind` of receiver.
+    /// `set`, `db`, and the `kind` of receiver.
     pub query: Query,
     pub offer: Offer,
+    /// All that get the set's data.
+    pub databases: Vec<String>,
     pub is_installed: bool,
     /// The IDs of the handlers that the topic has.
     pub handlers: Vec<String>,
-    /// Those of them that send notifications themselves.
-    pub testable: Vec<String>,
+    pub testable: Vec<Testable>,
     /// The kinds of receiver to choose from, each with its title.
     pub kinds: Vec<(&'static str, &'static str)>,
+    /// Empty unless the setup creates a routing tree.
     pub fields: Vec<Field>,
+    /// The address for links. `None` if the server's configuration has one.
+    pub address: Option<String>,
     /// Why the submitted form was not carried out.
     pub refused: Option<String>,
     pub may_change: bool,
 }
+
+/// A handler or an integration that gets the library's alerts.
+pub struct Testable {
+    pub topic: String,
+    pub id: String,
+    pub name: String,
+}
+
+/// The name of the form's field with [`Setup::address`].
+pub const ADDRESS: &str = "address";
 
 /// The `kind` that adds no receiver.
 pub const EXISTING: &str = "existing";
@@ -53,9 +67,13 @@ pub fn setup(setup: &Setup) -> Markup {
         p.path { a href="/console/start" { "New rule" } }
         h1 { "Rules for " (set) }
         (crate::start::permission(setup.may_change))
-        @if setup.is_installed && !setup.handlers.is_empty() { (installed(setup)) } @else {
+        @if setup.is_installed && !setup.handlers.is_empty() && setup.refused.is_none() { (installed(setup)) } @else {
             p { (plural(rules.len(), "rule")) " will watch the database " b { (shown(database)) } ": " (rules.join(", ")) ". "
                 "You can change their thresholds afterwards." }
+            @if setup.databases.len() > 1 {
+                @let databases: Vec<_> = setup.databases.iter().map(|name| (&**name, &**name)).collect();
+                p { "Its data arrives in several databases: " (choices(&setup.query, &["setup"], "db", &databases)) }
+            }
             (form(setup))
         }
     }
@@ -69,22 +87,41 @@ fn form(setup: &Setup) -> Markup {
             @if let Some(why) = &setup.refused { p.error role="alert" { (shown(why)) } }
             @if setup.query.get("kind") == EXISTING {
                 p { "The handlers of the topic " code { (TOPIC) } ": " (shown(&setup.handlers.join(", "))) }
-            } @else if setup.fields.is_empty() { p { "This receiver is already configured." } }
-            @for entry in &setup.fields { (field(entry)) }
+            } @else if setup.fields.is_empty() {
+                p { "The alerts go to your " a href="/console/routes" { "routing tree" } ", which stays as it is." }
+            } @else {
+                @for entry in &setup.fields { (field(entry)) }
+                @if let Some(address) = &setup.address { (field(&address_field(address))) }
+                p { "You get one notification for each rule and host, a reminder every four hours, and the recovery. "
+                    "A silent host causes one alert instead of many. Farad reports its own problems there too." }
+            }
             @if setup.may_change { button.primary { "Enable the rules" } }
         }
-        p.meta { "For other receivers and options, " a href="/console/receivers/new-handler" { "add a handler" }
+        p.meta { "For other receivers and options, apply a routing tree or " a href="/console/receivers/new-handler" { "add a handler" }
             " to the topic " code { (TOPIC) } " first." }
+    }
+}
+
+fn address_field(address: &str) -> Field {
+    Field {
+        name: ADDRESS.to_owned(),
+        label: "Address of this console".to_owned(),
+        about: "Notifications link to it, so it must work for everybody who is on call.".to_owned(),
+        input: Input::Text(Vec::new()),
+        value: address.to_owned(),
+        is_required: false,
+        is_advanced: false,
+        is_withheld: false,
     }
 }
 
 fn installed(setup: &Setup) -> Markup {
     html! {
-        p.notice role="status" { "The rules are set up. Their alerts go to the handlers of the topic " code { (TOPIC) } "." }
+        p.notice role="status" { "The rules are set up. " a href="/console/receivers" { "Notifications" } " shows who gets their alerts." }
         div.actions {
-            @for id in &setup.testable {
-                form method="post" action=(handler_address(TOPIC, id)) {
-                    button.primary name="do" value="test" { "Send a test notification to " (shown(id)) }
+            @for Testable { topic, id, name } in &setup.testable {
+                form method="post" action=(handler_address(topic, id)) {
+                    button.primary name="do" value="test" { "Send a test notification to " (shown(name)) }
                 }
             }
         }

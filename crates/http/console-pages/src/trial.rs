@@ -4,7 +4,7 @@
 pub mod plots;
 
 use crate::alerts::class;
-use crate::text::{plural, short, shown};
+use crate::text::{plural, short, shown, span};
 use jiff::tz::TimeZone;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeMap;
@@ -18,6 +18,8 @@ const CHOICES_MAX: usize = 50;
 
 /// Rows of the table.
 const ROWS_MAX: usize = 200;
+
+const PENDING_NAMED_MAX: usize = 10;
 
 /// Data that a script can be tried over.
 pub struct Choice {
@@ -73,6 +75,9 @@ pub fn controls(choices: &[Choice], last: Option<&TrialResult>, action: &str) ->
 pub fn tried(tried: &TrialResult) -> Markup {
     let heading = match &tried.outcome {
         Ok(Comparison { is_without_data: true, .. }) => "There was no data".to_owned(),
+        Ok(comparison) if comparison.counts.is_empty() && pending_count(comparison) > 0 => {
+            format!("No alert yet, but {} pending", plural(pending_count(comparison), "group"))
+        }
         Ok(Comparison { is_new: true, counts, .. }) => match counts.values().sum::<usize>() {
             0 => "The script does not alert".to_owned(),
             count => plural(count, "alert"),
@@ -104,6 +109,7 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
             "."
             @if !alerts.is_empty() { " Time zone of the alerts: " (zone.iana_name().unwrap_or("UTC")) "." }
         }
+        @for plot in &comparison.plots { (pending(plot)) }
         (plots::charts(&comparison.plots, &comparison.groups))
         (group_choice(comparison))
         @if !alerts.is_empty() {
@@ -131,6 +137,24 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
             }
         }
         @if left_out > 0 { p { "And " (left_out) " more." } }
+    }
+}
+
+fn pending_count(comparison: &Comparison) -> usize {
+    comparison.plots.iter().map(|plot| plot.pending().count()).sum()
+}
+
+fn pending(plot: &Plot) -> Markup {
+    let groups: Vec<&str> = plot.pending().collect();
+    let (named, others) = groups.split_at(groups.len().min(PENDING_NAMED_MAX));
+    html! {
+        @if !groups.is_empty() {
+            p {
+                span.level.pending { "PENDING" } " " (short(&named.join("; "), 600))
+                @if !others.is_empty() { " and " (others.len()) " more" }
+                " – beyond the threshold at the end, but for less than " (span(plot.pending_period)) "."
+            }
+        }
     }
 }
 

@@ -216,6 +216,7 @@ fn tried(is_new: bool) -> TrialResult {
 fn groups() -> console_pages::rule::Groups {
     let state = console_pages::rule::State::Firing(Level::Warning);
     let group = |title| console_pages::rule::Group {
+        unit: chart::Unit::None,
         tags: vec![(evil(), evil())],
         search: evil(),
         title,
@@ -324,7 +325,9 @@ fn setup(is_installed: bool) -> Markup {
         offer: offer(),
         is_installed,
         handlers: vec![evil()],
-        testable: vec![evil()],
+        databases: vec![evil(), evil()],
+        testable: vec![console_pages::setup::Testable { topic: evil(), id: evil(), name: evil() }],
+        address: Some(evil()),
         kinds: vec![("slack", "Slack")],
         fields: Vec::new(),
         refused: Some(evil()),

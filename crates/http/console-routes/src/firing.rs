@@ -169,8 +169,10 @@ impl<'c> FiringAlerts<'c> {
             .collect();
         values.sort_by_key(|(at, ..)| *at);
 
+        let task = self.server.engine.running_task(&source.task);
         let rounded = |(_, name, value): (usize, &String, &Value)| {
-            let number = value.as_f64().map(|number| chart::number(number, chart::unit_of(name)));
+            let unit = chart::unit_of(name, task.as_ref().map_or("", |task| task.graph.word_after(name)));
+            let number = value.as_f64().map(|number| chart::number(number, unit));
             (name.clone(), number.unwrap_or_else(|| plain(value)))
         };
         let shares_id = found.alerting.topics.with_id(found.topic, &state.id).len() > 1;

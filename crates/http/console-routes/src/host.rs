@@ -1,7 +1,7 @@
 //! Gathers the page of one host.
 
 use super::firing::{FiringAlerts, distinct, refresh};
-use super::{Page, PageRequest, history, rule, silences};
+use super::{Page, PageRequest, history, rule, silences, why};
 use alert_types::labels::Matcher;
 use alert_types::{Silence, SilenceState};
 use api::Server;
@@ -26,7 +26,7 @@ pub async fn host(server: &Server, request: &PageRequest) -> Result<Page, Reply>
     }
 
     let matchers = rule::matchers_of(&TagSet::new([(tag, name)]));
-    let rules = insight::why_all(&server.engine, &matchers, None).await?;
+    let rules = insight::why_all(&server.engine, &matchers, None, why::RULES_MAX).await?;
     let mut host = Host {
         name: name.to_owned(),
         matcher: matchers.join(" "),

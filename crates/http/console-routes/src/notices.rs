@@ -1,9 +1,11 @@
 //! Finds the problems for the banner: those of the cluster, failing receivers and failing tasks.
 
 use super::tasks;
+use alerting::{Alerting, Topic};
 use api::Server;
 use console_pages::frame::Notice;
 use engine::status::{Severity, Subject};
+use model::Name;
 use std::sync::Arc;
 
 /// Names in one notice.
@@ -32,7 +34,9 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
 
     let catalog = server.engine.catalog();
     let health = catalog.alerting().health(engine::clock::wall());
-    let failing = health.into_iter().filter(|(_, health)| health.error().is_some());
+    let failing = health.into_iter().filter(|((topic, handler), health)| {
+        health.error().is_some() && is_in_use(catalog.alerting(), topic, handler)
+    });
     let receivers: Vec<String> = failing
         .map(|((topic, handler), _)| insight::names::receiver(catalog.alerting(), topic, handler))
         .collect();
@@ -47,4 +51,9 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
         Notice { is_critical: false, text: format!("{what}: {}{more}", named.join(", ")), page }
     });
     cluster.chain(lists).collect()
+}
+
+/// The queue of a deleted handler or task is still retried, but is no reason for a notice on every page.
+fn is_in_use(alerting: &Alerting, topic: &Name, handler: &Name) -> bool {
+    alerting.handler(topic, handler).is_some() && alerting.topics.get(topic).is_none_or(Topic::is_open)
 }

@@ -134,6 +134,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             tags: group.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             search: matchers_of(&group.tags).join(" "),
             value: readings.latest.map(shown),
+            unit: chart::unit_of(&title, task.graph.word_after(&title)),
             title,
             thresholds: thresholds.filter_map(|(level, value)| Some((*level, value?.into()))).collect(),
             state: state(*of_group),

@@ -1,5 +1,7 @@
 //! Installs a set of the library, and a receiver for its alerts.
 
+mod pager;
+
 use super::form::Submission;
 use super::receivers::quick;
 use super::{Page, PageRequest, start};
@@ -9,20 +11,34 @@ use api::{ApiError, Server, handler_request};
 use api_types::NewTemplate;
 use catalog::{Dbrp, Status};
 use console_pages::Place;
-use console_pages::setup::TOPIC;
-use console_pages::setup::{EXISTING, Setup};
+use console_pages::setup::{ADDRESS, Setup, TOPIC};
 use console_pages::start::Measurement;
 use console_pages::url::Query;
 use engine::NewTask;
 use http::{Method, StatusCode};
 use offline::library::{self, SETS, Set};
+use std::collections::BTreeSet;
 
-/// The set that the address names, and where its data arrives.
-async fn chosen(server: &Server, request: &PageRequest) -> Result<(&'static Set, Measurement), Reply> {
+/// What the address of the page names.
+struct Choice {
+    set: &'static Set,
+    source: Measurement,
+    /// All that get the set's data.
+    databases: BTreeSet<String>,
+}
+
+async fn chosen(server: &Server, request: &PageRequest) -> Result<Choice, Reply> {
     let set = SETS.iter().find(|set| set.name == request.query.get("set")).ok_or_else(Reply::not_found)?;
-    let source = start::source(set, &start::measurements(server).await).cloned();
+    let mut measurements = start::measurements(server).await;
+    measurements.retain(|measurement| measurement.name == set.measurement);
+    let databases = measurements.iter().map(|measurement| measurement.db.clone()).collect();
+
+    let database = request.query.get("db");
+    measurements.retain(|measurement| database.is_empty() || measurement.db == database);
     let absent = || format!("No measurement {} has arrived since the server started.", set.measurement);
-    Ok((set, source.ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &absent()))?))
+    let source =
+        start::source(set, &measurements).ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &absent()))?;
+    Ok(Choice { set, source: source.clone(), databases })
 }
 
 /// `typed` is a form that was refused.
@@ -32,30 +48,25 @@ pub async fn show(
     typed: &Query,
     refused: Option<String>,
 ) -> Result<Page, Reply> {
-    let (set, source) = chosen(server, request).await?;
-    let handlers: Vec<String> =
-        handler_request::specs(&server.engine.catalog(), TOPIC).map(|spec| spec.id.to_string()).collect();
-    let delivers = |id: &&String| {
-        let catalog = server.engine.catalog();
-        catalog
-            .alerting()
-            .handler(TOPIC, id)
-            .is_some_and(|handler| matches!(handler.role, alert_types::Role::Deliver))
-    };
-    let testable = handlers.iter().filter(delivers).cloned().collect();
+    let Choice { set, source, databases } = chosen(server, request).await?;
+    let is_installed = start::is_installed(server, set);
+    let address = if refused.is_some() { typed.get(ADDRESS) } else { &request.address };
+    let address = pager::lacks_address(server).then(|| address.to_owned());
 
-    let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
-    let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, request)).collect();
+    let catalog = server.engine.catalog();
+    let kinds = pager::kinds(&catalog);
     let kind = kinds.iter().find(|(kind, _)| *kind == request.query.get("kind")).or(kinds.first());
     let kind = kind.map_or("", |(kind, _)| kind);
 
     let setup = Setup {
-        query: request.query.with("kind", kind),
+        query: request.query.with("kind", kind).with("db", &source.db),
         offer: start::offer(set, &source),
-        is_installed: start::is_installed(server, set),
-        handlers,
-        testable,
-        fields: quick::fields(server, kind, typed),
+        databases: databases.into_iter().collect(),
+        is_installed,
+        handlers: handler_request::specs(&catalog, TOPIC).map(|spec| spec.id.to_string()).collect(),
+        testable: pager::testable(&catalog),
+        fields: quick::fields(kind, typed),
+        address,
         kinds,
         refused,
         may_change: request.may_change,
@@ -66,18 +77,19 @@ pub async fn show(
 pub async fn install(submission: &Submission) -> Result<Reply, Reply> {
     let server = &submission.server;
     let request = &submission.request;
-    let (set, source) = chosen(server, request).await?;
+    let Choice { set, source, .. } = chosen(server, request).await?;
     let installed = async {
         submission.actor.authorize(&Method::POST, "/tasks")?;
         // A new task may alert immediately, so its receiver comes first.
-        if request.query.get("kind") != EXISTING {
-            quick::add(submission, request.query.get("kind"), TOPIC).await?;
-        }
+        pager::connect(submission, request.query.get("kind")).await?;
         install_set(submission, set, &source).await
     };
 
     match installed.await {
-        Ok(()) => Ok(Reply::see_other(&console_pages::url::page(&["setup"], &[("set", set.name)]))),
+        Ok(()) => {
+            let done = console_pages::url::page(&["setup"], &[("set", set.name), ("db", &source.db)]);
+            Ok(Reply::see_other(&done))
+        }
         Err(refusal) => {
             Ok(show(server, request, &submission.form, Some(refusal.into_notice()?)).await?.reply(request))
         }

@@ -6,6 +6,7 @@ use api::Server;
 use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
 use console_pages::trial::plots::GROUP;
 use console_pages::trial::{Choice, Comparison, TrialResult};
+use engine::definition::compile_script;
 use http::Method;
 use jiff::tz::TimeZone;
 use jobs::TrialData;
@@ -84,6 +85,20 @@ pub fn unsaved(id: &str, dbrps: Vec<Dbrp>, vars: BTreeMap<String, Var>) -> Task 
     }
 }
 
+/// Replaces a period in which the script could hardly fire with the longest one.
+async fn long_enough(server: &Server, task: &Task, script: &str, chosen: Choice) -> Choice {
+    let Some(past) = period(&chosen.value) else { return chosen };
+    let engine = &server.engine;
+    let time_to_fire = || {
+        let (_, compiled) = compile_script(script, &task.vars, &engine.functions()).ok()?;
+        Some(compiled.graph.time_to_fire())
+    };
+
+    // The trial itself reports a script that does not compile.
+    let needed = engine.check_script(time_to_fire).await.ok().flatten().unwrap_or_default();
+    if needed <= past / 2 { chosen } else { periods().last().unwrap_or(chosen) }
+}
+
 impl Submission {
     /// Runs a script over the data that the form names, and the saved task if there is one. `task` has the script's
     /// variables and databases.
@@ -91,10 +106,11 @@ impl Submission {
         let server = &self.server;
         let user = self.request.user.as_deref();
         let chosen = choices(server, None).into_iter().find(|choice| choice.value == self.form.get("data"));
-        let Some(Choice { value, name }) = chosen else {
+        let Some(chosen) = chosen else {
             let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
             return TrialResult { data: String::new(), outcome: Err(why) };
         };
+        let Choice { value, name } = long_enough(server, task, script, chosen).await;
         let data = match period(&value) {
             Some(past) => TrialData::Last(past),
             None => TrialData::Recording(value.replacen(RECORDING, "", 1)),

@@ -10,6 +10,9 @@ use jiff::tz::TimeZone;
 /// Tasks that the form suggests.
 const SUGGESTIONS_MAX: usize = 1000;
 
+/// Rules that one page explains.
+pub const RULES_MAX: usize = 50;
+
 pub async fn why(server: &Server, request: &PageRequest) -> Page {
     let query = &request.query;
     let task = request.query.get("task").trim();
@@ -18,7 +21,7 @@ pub async fn why(server: &Server, request: &PageRequest) -> Page {
         let matchers: Vec<String> = search::split(query.get("q")).into_iter().map(str::to_owned).collect();
         let at = api::fields::past(query.get("at"), zone)?;
         if task.is_empty() {
-            return Ok(insight::why_all(&server.engine, &matchers, at).await?);
+            return Ok(insight::why_all(&server.engine, &matchers, at, RULES_MAX).await?);
         }
         Ok(WhyAll {
             rules: vec![insight::why(&server.engine, task, &matchers, at).await?],

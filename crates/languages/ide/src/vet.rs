@@ -66,6 +66,11 @@ pub static RULES: &[Rule] = &[
         about: "a join of scraped metrics that differ in `__name__`",
         check: groups::metric_names,
     },
+    Rule {
+        code: "V021",
+        about: "an alert on a percentile that has the tags of one sample",
+        check: alerts::sample_tags,
+    },
 ];
 
 /// A script with what is known of the points between its nodes.

@@ -43,7 +43,12 @@ impl Plots {
     pub fn attach(graph: &mut Graph, node: Option<usize>) -> Plots {
         let plots = Plots::default();
         for (slot, (at, compared)) in thresholds_near(graph, node).into_iter().enumerate() {
-            plots.0.lock().alerts.push((graph.name(at).into(), Plot::new(&compared.title)));
+            let plot = Plot {
+                unit_word: graph.word_after(&compared.title).to_owned(),
+                pending_period: graph.nodes[at].downcast::<Alert>().map_or(0, Alert::pending_period),
+                ..Plot::new(&compared.title)
+            };
+            plots.0.lock().alerts.push((graph.name(at).into(), plot));
             let parent = graph.nodes[at].parents[0];
             attach(graph, parent, Box::new(Probe { plots: plots.clone(), alert: Some((slot, compared)) }));
         }
@@ -126,11 +131,15 @@ impl Operator {
         let mut recorded = self.probe.plots.0.lock();
         let Some((_, plot)) = recorded.alerts.get_mut(*slot) else { return };
         for (row, (group, time)) in places.iter().enumerate().filter(|(row, _)| active.get(*row)) {
-            let added = number(values.get(row)).and_then(|value| plot.add(group, *time, value));
-            let Some(series) = added else { continue };
+            let Some(value) = number(values.get(row)) else { continue };
+            let Some(series) = plot.add(group, *time, value) else { continue };
             let of_field = |(level, field): &(Level, String)| Some((*level, number(rows.value(field, row))?));
             series.thresholds.extend(compared.constants.iter().copied());
             series.thresholds.extend(compared.fields.iter().filter_map(of_field));
+
+            let is_beyond =
+                |threshold: &f64| if compared.is_falling { value < *threshold } else { value > *threshold };
+            series.is_beyond = series.thresholds.values().any(is_beyond);
         }
     }
 

@@ -22,6 +22,10 @@ const CHANGES_MAX: usize = 200;
 pub struct Plot {
     /// The field or expression.
     pub title: String,
+    /// What follows the value in the alert's message.
+    pub unit_word: String,
+    /// The alert's pending period in nanoseconds.
+    pub pending_period: i64,
     /// By group, as in `host=a,path=/`. The name is empty without grouping.
     pub groups: BTreeMap<String, Series>,
     /// Some groups or level changes exceeded the limits.
@@ -37,6 +41,8 @@ pub struct Series {
     /// The latest threshold of each level.
     pub thresholds: BTreeMap<Level, f64>,
     pub changes: Vec<(Time, Level)>,
+    /// The latest value is beyond a threshold.
+    pub is_beyond: bool,
 }
 
 impl Plot {
@@ -82,6 +88,15 @@ impl Plot {
         } else {
             self.is_partial = true;
         }
+    }
+
+    /// The groups that are beyond a threshold at the end, but have not completed the pending period.
+    pub fn pending(&self) -> impl Iterator<Item = &str> {
+        let is_pending = |series: &Series| {
+            let is_firing = series.changes.last().is_some_and(|(_, level)| *level != Level::Ok);
+            self.pending_period > 0 && series.is_beyond && !is_firing
+        };
+        self.groups.iter().filter(move |(_, series)| is_pending(series)).map(|(name, _)| name.as_str())
     }
 
     /// The names of the groups, those with the worst alerts first, then those with the highest values.

@@ -139,6 +139,8 @@ fn task_bytes(memory: u64, shards: u64, threads: u64) -> u64 {
     (quarter / shards).max(TASK_MEMORY_MIN.min(quarter / threads))
 }
 
+const _: () = assert!(alert_types::history::BYTES_MAX as u64 == limits::HISTORY_BYTES);
+
 /// The budget that all tasks share while memory is short. `release` makes the allocator return freed memory to the system.
 pub fn memory_budget(release: fn()) -> Arc<Budget> {
     let plan = MemoryPlan::of_process();

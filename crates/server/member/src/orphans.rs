@@ -132,7 +132,7 @@ impl Timers {
         let tasks = host.runs.known.lock().tasks.clone();
         let catalog = host.catalog();
         self.periods.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
-        self.periods.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), task.time_to_fire())));
+        self.periods.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), task.graph.time_to_fire())));
 
         let definitions = Definitions::of(&catalog);
         if definitions != self.definitions {

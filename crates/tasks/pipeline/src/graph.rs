@@ -93,6 +93,12 @@ impl Graph {
         self.nodes.iter().filter_map(regression).any(|node| node.is_never(field, value))
     }
 
+    /// The word that an alert's message puts after a field's value, such as `%`. Empty if there is none.
+    pub fn word_after(&self, field: &str) -> &str {
+        let mut alerts = self.nodes.iter().filter_map(GraphNode::downcast::<nodes::alert::Alert>);
+        alerts.find_map(|alert| alert.word_after(field)).unwrap_or_default()
+    }
+
     /// False if a few points may keep a shard busy for long: each union of a node with itself doubles its points, and a
     /// forecast fits a model.
     pub fn is_light(&self) -> bool {

@@ -114,6 +114,24 @@ pub struct Task {
     failed: Mutex<Option<(u32, Failure)>>,
 }
 
+impl Graph {
+    /// About how long its slowest alert needs to fire after a start: the window and the pending period.
+    pub fn time_to_fire(&self) -> std::time::Duration {
+        let mut window = 0;
+        let mut pending = 0;
+        for (node, parents) in self.nodes.iter().zip(cadences(self)) {
+            window = window.max(node.downcast::<Window>().map_or(0, |node| node.period));
+            window = window.max(node.downcast::<Query>().map_or(0, |node| node.period));
+            if let Some(alert) = node.downcast::<Alert>() {
+                window = window.max(Cadence::of(&parents).latency());
+                pending = pending.max(alert.pending_period());
+            }
+        }
+
+        std::time::Duration::from_nanos(window as u64 + pending as u64)
+    }
+}
+
 impl Task {
     /// Builds a task for `shards` shards. An error is what Kapacitor calls a failure to start: the
     /// task is kept with the error, but does not execute.
@@ -254,22 +272,6 @@ impl Task {
             }
         }
         (longest, delay)
-    }
-
-    /// About how long its slowest alert needs to fire after a start: the window and the pending period.
-    pub fn time_to_fire(&self) -> std::time::Duration {
-        let mut window = 0;
-        let mut pending = 0;
-        for (node, parents) in self.graph.nodes.iter().zip(cadences(&self.graph)) {
-            window = window.max(node.downcast::<Window>().map_or(0, |node| node.period));
-            window = window.max(node.downcast::<Query>().map_or(0, |node| node.period));
-            if let Some(alert) = node.downcast::<Alert>() {
-                window = window.max(Cadence::of(&parents).latency());
-                pending = pending.max(alert.pending_period());
-            }
-        }
-
-        std::time::Duration::from_nanos(window as u64 + pending as u64)
     }
 
     /// Whether it must learn of gaps in observed time, in a shard with these default lifetimes of groups. That includes a

@@ -8,7 +8,7 @@ use alert_types::notification::{Occasion, Urgency};
 use alert_types::{Delivery, EventKey};
 use model::{Level, TagSet};
 use routing::templates::Data;
-use routing::{Notification, RoutedAlert};
+use routing::{Notification, RoutedAlert, Routes};
 use std::cell::OnceCell;
 use std::sync::Arc;
 use template::{MarkedText, Origin};
@@ -47,8 +47,8 @@ pub(super) fn sample() -> Delivery {
 }
 
 impl IntegrationContext {
-    pub fn new(services: &Services, send_resolved: bool) -> IntegrationContext {
-        let links = services.links();
+    pub fn new(services: &Services, routes: &Routes, send_resolved: bool) -> IntegrationContext {
+        let links = services.links().or_of_tree(routes);
         let url = links.base().unwrap_or(services.url.trim_end_matches("/kapacitor/v1")).to_owned();
         IntegrationContext { links, url, send_resolved }
     }

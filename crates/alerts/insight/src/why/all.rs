@@ -1,8 +1,9 @@
 //! Asks `why` of all rules that watch a host.
 
-use super::{explain, suggest, tag_matchers};
+use super::{Explanation, explain, has_arrivals, suggest, tag_matchers};
 use api_types::WhyAll;
 use catalog::Status;
+use engine::summaries::{GetSummary, Purpose};
 use engine::{Engine, TaskError};
 use futures::StreamExt;
 use model::Time;
@@ -16,7 +17,13 @@ const SEARCHED_MAX: usize = 20;
 /// Disabled tasks that a note names.
 const NAMED_MAX: usize = 10;
 
-pub async fn why_all(engine: &Engine, matchers: &[String], at: Option<Time>) -> Result<WhyAll, TaskError> {
+/// Explains at most `rules_max` rules.
+pub async fn why_all(
+    engine: &Engine,
+    matchers: &[String],
+    at: Option<Time>,
+    rules_max: usize,
+) -> Result<WhyAll, TaskError> {
     let parsed = tag_matchers(matchers)?;
     if parsed.is_empty() {
         return Err(TaskError::Invalid("give a task, or a matcher such as host=db1".to_owned()));
@@ -32,19 +39,28 @@ pub async fn why_all(engine: &Engine, matchers: &[String], at: Option<Time>) -> 
     }
     enabled.retain(|id| engine.running_task(id).is_none_or(|task| !task.alerts.is_empty()));
 
-    let explained = futures::stream::iter(enabled.clone())
-        .map(|id| async move { explain(engine, &id, matchers, at).await })
+    let mut explained = futures::stream::iter(enabled.clone())
+        .map(|id| async move {
+            if is_unconcerned(engine, &id, matchers, at).await {
+                return None;
+            }
+            // The task may have been deleted meanwhile.
+            explain(engine, &id, matchers, at).await.ok()
+        })
         .buffered(CONCURRENT_MAX);
-    let explained: Vec<_> = explained.collect().await;
 
-    // A task may have been deleted meanwhile.
     let mut all = WhyAll::default();
     let mut unchecked = disabled;
-    for explanation in explained.into_iter().flatten() {
-        match explanation.watches {
-            Some(true) => all.rules.push(explanation.why),
+    while let Some(explanation) = explained.next().await {
+        let Some(Explanation { why, watches }) = explanation else { continue };
+        match watches {
+            Some(true) if all.rules.len() == rules_max => {
+                all.notes.push(format!("These are the first {rules_max} rules. kapacitor why lists all."));
+                break;
+            }
+            Some(true) => all.rules.push(why),
             Some(false) => {}
-            None => unchecked.push(explanation.why.task),
+            None => unchecked.push(why.task),
         }
     }
 
@@ -62,6 +78,20 @@ pub async fn why_all(engine: &Engine, matchers: &[String], at: Option<Time>) -> 
 
     all.notes.extend(unchecked_note(unchecked));
     Ok(all)
+}
+
+/// Whether a task is known to have had no points that match. That costs much less than an explanation.
+async fn is_unconcerned(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> bool {
+    let request = GetSummary {
+        task: id.to_owned(),
+        matchers: matchers.to_vec(),
+        at: at.unwrap_or_else(|| engine.options().clock.wall()),
+        purpose: Purpose::Explain,
+        limit: 1,
+    };
+    let summary = crate::summary(engine, &request).await;
+    let is_complete = engine.running_task(id).is_some() && crate::gaps(engine, &summary).is_empty();
+    is_complete && summary.groups.is_empty() && !has_arrivals(&summary)
 }
 
 fn unchecked_note(mut tasks: Vec<String>) -> Option<String> {

@@ -1,6 +1,6 @@
 //! Explains how close a group came to firing.
 
-use super::{Case, step, timed_step, values};
+use super::{Case, hints, step, timed_step, values};
 use crate::duration;
 use api_types::{Stage, Step, Stop};
 use engine::summaries::{GroupSummary, excess, hours_around};
@@ -86,7 +86,16 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
             let text = "The forecast has shown no trend toward the threshold.";
             steps.push(step(Stage::Condition, Some(Stop::BelowThreshold), text));
         }
-        Some(peak) => steps.push(below_threshold(readings, &title, &condition, peak)),
+        Some(peak) => {
+            let mut stop = below_threshold(case, readings, &title, &condition, peak);
+            if peak.value == 0.0
+                && let Some(division) = hints::integer_division(case, group.node)
+            {
+                stop.text +=
+                    &format!(" If both sides of {division} are integers, it is rounded down: use float().");
+            }
+            steps.push(stop);
+        }
         None if steps.is_empty() => steps.push(never_held(case, group.node, &condition)),
         None => {}
     }
@@ -113,7 +122,7 @@ fn raised_threshold(
     }
 
     let title = node.definition.traced().unwrap_or_default();
-    let [value, before, now] = [peak.value, before, now].map(|number| values::number(&title, number));
+    let [value, before, now] = [peak.value, before, now].map(|number| values::number(case, &title, number));
     let text = format!(
         "The threshold has changed from {before} to {now}, and the worst value of {title} was {value}."
     );
@@ -127,8 +136,8 @@ fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
     })
 }
 
-fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
-    let number = |value: f32| values::number(title, value);
+fn below_threshold(case: &Case<'_>, readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
+    let number = |value: f32| values::number(case, title, value);
     let value = number(peak.value);
     let verb = if readings.is_falling { "fell to" } else { "peaked at" };
     let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);

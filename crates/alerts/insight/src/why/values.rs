@@ -9,8 +9,8 @@ use model::Level;
 use serde_json::Value;
 
 /// A number with the unit of the value that an alert node compares.
-pub(super) fn number(title: &str, value: f32) -> String {
-    chart::number(value.into(), chart::unit_of(title))
+pub(super) fn number(case: &Case<'_>, title: &str, value: f32) -> String {
+    chart::number(value.into(), chart::unit_of(title, case.task.graph.word_after(title)))
 }
 
 /// `None` for an alert that compares no number.
@@ -18,13 +18,13 @@ pub(super) fn latest(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary) -
     let title = case.task.graph.nodes[group.node].definition.traced()?;
     let value = group.readings.latest.filter(|value| !case.task.graph.is_never(&title, *value))?;
     let name = if title == "value" { String::new() } else { format!(" of {title}") };
-    let mut text = format!("The latest value{name} is {}.", number(&title, value));
+    let mut text = format!("The latest value{name} is {}.", number(case, &title, value));
 
     // Each threshold with its level, and with its source.
     let mut thresholds = Vec::new();
     for (level, threshold) in Level::ALL[1..].iter().zip(group.readings.thresholds) {
         let Some(threshold) = threshold else { continue };
-        let shown = format!("{} for {}", number(&title, threshold), level.name());
+        let shown = format!("{} for {}", number(case, &title, threshold), level.name());
         thresholds.push((shown, source(case, catalog, group, *level, threshold)));
     }
 

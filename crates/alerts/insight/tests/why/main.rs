@@ -1,5 +1,6 @@
 //! Each cause of a missing notification is planted in a cluster, and every member names it.
 
+mod mistakes;
 mod past;
 
 use engine::{InfluxClusters, Options};

@@ -9,7 +9,7 @@ const CHART_HANDLERS: [&str; 6] = ["discord", "ntfy", "pushover", "smtp", "teleg
 
 pub(super) fn check(config: &Config, checks: &mut Checks) {
     if !config.farad.external_url.is_empty() {
-        checks.accept("farad.external-url", external_url(&config.farad.external_url));
+        checks.accept("farad.external-url", check_external_url(&config.farad.external_url));
     }
 
     for kind in &config.farad.chart_handlers {
@@ -24,7 +24,8 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     );
 }
 
-fn external_url(text: &str) -> Result<(), String> {
+/// Checks the address to which notifications link.
+pub fn check_external_url(text: &str) -> Result<(), String> {
     let rest = text.strip_prefix("https://").or(text.strip_prefix("http://"));
     let rest = rest.ok_or("must start with http:// or https://")?;
     let authority = rest.split('/').next().unwrap_or_default();

@@ -12,16 +12,21 @@ pub enum Sort {
 
 pub struct NewReceiver {
     pub sort: Sort,
-    /// Names and descriptions.
-    pub kinds: Vec<(&'static str, &'static str)>,
+    pub kinds: Vec<Kind>,
     /// `None` until the user has chosen one.
-    pub kind: Option<&'static str>,
+    pub kind: Option<Kind>,
     pub fields: Vec<Field>,
     /// The handler needs a service that is not enabled.
     pub lacks_service: bool,
     /// Why the submitted form was not saved.
     pub refused: Option<String>,
     pub may_add: bool,
+}
+
+pub struct Kind {
+    pub name: &'static str,
+    pub title: String,
+    pub about: &'static str,
 }
 
 pub struct Field {
@@ -54,10 +59,10 @@ pub fn new(new: &NewReceiver) -> Markup {
 
     html! {
         p.meta { a href="/console/receivers" { "Receivers" } }
-        h1 { "New " @if let Some(kind) = new.kind { (kind) " " } (sort) }
+        h1 { "New " @if let Some(kind) = &new.kind { (kind.title) " " } (sort) }
         @if !new.may_add {
             p.error role="alert" { "Your user may not add a " (sort) " on this server." }
-        } @else if let Some(kind) = new.kind {
+        } @else if let Some(Kind { name: kind, .. }) = &new.kind {
             @if new.lacks_service {
                 p.caution {
                     "This service is not enabled, so the handler cannot notify yet. "
@@ -77,8 +82,8 @@ pub fn new(new: &NewReceiver) -> Markup {
                 "Choose its kind:"
             }
             ul.kinds {
-                @for (kind, about) in &new.kinds {
-                    li { a href=(page(&path, &[("kind", kind)])) { (kind) } p.meta { (described(about)) } }
+                @for kind in &new.kinds {
+                    li { a href=(page(&path, &[("kind", kind.name)])) { (kind.title) } p.meta { (described(kind.about)) } }
                 }
             }
         }

@@ -46,10 +46,9 @@ pub fn about(script: &str) -> &str {
     script.lines().next().unwrap_or_default().trim_start_matches("// ")
 }
 
-/// `disk_full_soon` as `Disk full soon`.
 pub fn title(name: &str) -> String {
-    let mut chars = name.chars().map(|char| if char == '_' { ' ' } else { char });
-    chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
+    // It stands beside the simple threshold.
+    if name == "threshold" { "Two levels with a delay".to_owned() } else { crate::text::label(name) }
 }
 
 pub fn is_sent(query: &Query) -> bool {
@@ -105,7 +104,7 @@ impl Variable {
         let suggests = is_required && self.kind == ValueType::Lambda;
         html! {
             div.variable {
-                label for=(name) { code { (self.name) } }
+                label for=(name) { (crate::text::label(&self.name)) }
                 @if self.is_field() {
                     select id=(name) name=(name) required aria-invalid=[invalid] aria-describedby=(about) {
                         option value="" { "Choose a field" }

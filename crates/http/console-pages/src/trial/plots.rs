@@ -44,6 +44,7 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
     let line = |(name, series): (&&str, &&Series)| Line { name: (*name).to_owned(), points: series.points() };
     Chart {
         title: plot.title.clone(),
+        unit_word: plot.unit_word.clone(),
         lines: names.iter().zip(&series).map(line).collect(),
         thresholds,
         changes: worst_changes(&series).into_iter().map(|(time, level)| LevelMark { time, level }).collect(),

@@ -9,7 +9,7 @@ use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
 use catalog::Task;
 use console_pages::Place;
-use console_pages::receivers::{Field, Input, NewReceiver, Sort};
+use console_pages::receivers::{Field, Input, Kind, NewReceiver, Sort};
 use console_pages::url::Query;
 use handler::{HandlerKind, KINDS, OptionKind};
 use http::{Method, StatusCode};
@@ -44,8 +44,10 @@ fn chosen(request: &PageRequest, sort: Sort) -> Result<&'static HandlerKind, Rep
 
 pub fn declared(sort: Sort, kind: &HandlerKind) -> Vec<OptionField> {
     let mut all = all_declared(sort, kind);
-    for option in all.iter_mut() {
-        option.is_advanced = essentials::is_advanced(kind.name, sort, option.name);
+    if let Some(essentials) = essentials::of(kind.name).filter(|essentials| essentials.sort == sort) {
+        for option in &mut all {
+            option.describe(essentials);
+        }
     }
     all
 }
@@ -95,14 +97,19 @@ fn form(
 
     let content = console_pages::receivers::new(&NewReceiver {
         sort,
-        kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
-        kind: kind.map(|kind| kind.name),
+        kinds: kinds(sort).map(shown_kind).collect(),
+        kind: kind.map(shown_kind),
         fields,
         lacks_service: sort == Sort::Handler && kind.is_some_and(lacks_service),
         refused,
         may_add: may(server, request, sort),
     });
     Page::new(Place::Receivers, if sort == Sort::Handler { "New handler" } else { "New service" }, content)
+}
+
+fn shown_kind(kind: &HandlerKind) -> Kind {
+    let first_sentence = kind.about.split_inclusive(". ").next().unwrap_or_default();
+    Kind { name: kind.name, title: essentials::title(kind.name), about: first_sentence }
 }
 
 /// The fields that handlers of all kinds have.

@@ -7,38 +7,84 @@ pub struct Essentials {
     pub title: &'static str,
     /// Whether the fields are settings of its service, or options of its handler.
     pub sort: Sort,
-    pub required: &'static [&'static str],
-    pub optional: &'static [&'static str],
+    pub fields: &'static [Essential],
 }
 
-const fn service(kind: &'static str, title: &'static str, required: &'static [&'static str]) -> Essentials {
-    Essentials { kind, title, sort: Sort::Service, required, optional: &[] }
+pub struct Essential {
+    /// The key of the setting or option.
+    pub name: &'static str,
+    /// As the service itself calls it.
+    pub label: &'static str,
+    /// Where to find it.
+    pub about: &'static str,
+    pub is_required: bool,
+}
+
+const fn required(name: &'static str, label: &'static str, about: &'static str) -> Essential {
+    Essential { name, label, about, is_required: true }
+}
+
+const fn optional(name: &'static str, label: &'static str, about: &'static str) -> Essential {
+    Essential { name, label, about, is_required: false }
+}
+
+const fn service(kind: &'static str, title: &'static str, fields: &'static [Essential]) -> Essentials {
+    Essentials { kind, title, sort: Sort::Service, fields }
 }
 
 /// In the order in which pages offer them.
 pub const ALL: [Essentials; 8] = [
-    service("slack", "Slack", &["url"]),
-    service("pagerduty2", "PagerDuty", &["routing-key"]),
+    service("slack", "Slack", &[required("url", "Webhook URL", "From Incoming Webhooks in your Slack app.")]),
+    service(
+        "pagerduty2",
+        "PagerDuty",
+        &[required("routing-key", "Integration key", "From the service's integration Events API v2.")],
+    ),
+    service(
+        "smtp",
+        "Email",
+        &[
+            required("host", "Mail server", "Its host name."),
+            optional("port", "Port", "25 if it is empty. Most providers use 587."),
+            optional("username", "User name", "Empty if the server needs no login."),
+            optional("password", "Password", ""),
+            required("from", "Sender", "An email address."),
+            required("to", "Recipients", "Email addresses."),
+        ],
+    ),
+    service("teams", "Teams", &[required("channel-url", "Webhook URL", "From a workflow of the channel.")]),
+    service("opsgenie2", "Opsgenie", &[required("api-key", "API key", "From the team's API integration.")]),
+    service("discord", "Discord", &[required("url", "Webhook URL", "From the channel's integrations.")]),
+    service(
+        "telegram",
+        "Telegram",
+        &[
+            required("token", "Bot token", "From BotFather."),
+            required("chat-id", "Chat ID", "The number of a chat that the bot has joined."),
+        ],
+    ),
     Essentials {
-        optional: &["port", "username", "password"],
-        ..service("smtp", "Email", &["host", "from", "to"])
+        sort: Sort::Handler,
+        ..service("post", "Webhook", &[required("url", "URL", "It gets each notification as JSON.")])
     },
-    service("teams", "Teams", &["channel-url"]),
-    service("opsgenie2", "Opsgenie", &["api-key"]),
-    service("discord", "Discord", &["url"]),
-    service("telegram", "Telegram", &["token", "chat-id"]),
-    Essentials { sort: Sort::Handler, ..service("post", "Webhook", &["url"]) },
 ];
 
 pub fn of(kind: &str) -> Option<&'static Essentials> {
     ALL.iter().find(|essentials| essentials.kind == kind)
 }
 
-/// Whether most users leave a field of a form empty.
-pub fn is_advanced(kind: &str, sort: Sort, name: &str) -> bool {
-    of(kind).is_some_and(|essentials| {
-        essentials.sort == sort
-            && !essentials.required.contains(&name)
-            && !essentials.optional.contains(&name)
-    })
+/// The name of a kind in a person's words.
+pub fn title(kind: &str) -> String {
+    match (of(kind), kind) {
+        (Some(essentials), _) => essentials.title.to_owned(),
+        (None, "pagerduty") => "PagerDuty (Events API v1)".to_owned(),
+        (None, "opsgenie") => "Opsgenie (API v1)".to_owned(),
+        (None, _) => console_pages::text::label(kind),
+    }
+}
+
+impl Essentials {
+    pub fn field(&self, name: &str) -> Option<&'static Essential> {
+        self.fields.iter().find(|field| field.name == name)
+    }
 }

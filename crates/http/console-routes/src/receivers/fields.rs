@@ -1,5 +1,6 @@
 //! Form fields for the declared options of handlers and settings of services, and the JSON that they stand for.
 
+use super::essentials::Essentials;
 use crate::firing::plain;
 use crate::form::lines;
 use console_pages::receivers::{Field, Input};
@@ -12,6 +13,8 @@ const PREFIX: &str = "option-";
 
 pub struct OptionField {
     pub name: &'static str,
+    pub label: String,
+    /// Most users leave it empty.
     pub is_advanced: bool,
     about: String,
     kind: OptionKind,
@@ -21,7 +24,8 @@ pub struct OptionField {
 
 impl OptionField {
     pub fn new(name: &'static str, kind: OptionKind, about: &str) -> OptionField {
-        OptionField { name, is_advanced: false, about: about.to_owned(), kind, hide: None }
+        let label = console_pages::text::label(name);
+        OptionField { name, label, is_advanced: false, about: about.to_owned(), kind, hide: None }
     }
 
     pub fn of_option(option: &OptionDef) -> OptionField {
@@ -47,6 +51,17 @@ impl OptionField {
             }
         };
         OptionField { hide: Some(hide), ..OptionField::new(field.option(), kind, &about) }
+    }
+
+    /// Takes the words of a common kind of receiver. Its other fields are advanced.
+    pub fn describe(&mut self, essentials: &Essentials) {
+        match essentials.field(self.name) {
+            Some(essential) => {
+                essential.label.clone_into(&mut self.label);
+                essential.about.clone_into(&mut self.about);
+            }
+            None => self.is_advanced = true,
+        }
     }
 
     fn is_secret(&self, value: &Value) -> bool {
@@ -76,7 +91,7 @@ impl OptionField {
         Field {
             value: if is_withheld { String::new() } else { typed.to_owned() },
             name,
-            label: self.name.to_owned(),
+            label: self.label.clone(),
             about: format!("{}{format}", self.about),
             input,
             is_required: false,

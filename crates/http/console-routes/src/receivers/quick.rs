@@ -1,92 +1,113 @@
-//! Adds a receiver of a common kind in one step: its service, and a handler that uses it.
+//! Turns the few fields of a common kind of receiver into an integration of the routing tree.
 
 use super::add;
 use super::essentials::{self, Essentials};
 use super::fields::{self, OptionField};
-use super::services::{self, Service};
-use crate::PageRequest;
-use crate::form::Submission;
-use alert_types::role::ROUTE;
-use alert_types::{CATCH_UP, HandlerSpec};
-use api::{ApiError, Server, handler_request};
-use console_pages::receivers::{Field, Sort};
+use crate::firing::plain;
+use console_pages::receivers::Field;
 use console_pages::url::Query;
-use handler::HandlerKind;
 use serde_json::{Map, Value, json};
 
-fn find(kind: &str) -> Option<(&'static HandlerKind, &'static Essentials)> {
-    Some((handler::handlers::find(kind).ok()?, essentials::of(kind)?))
+const SMTP_PORT: i64 = 25;
+
+/// Each with its title.
+pub fn kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
+    essentials::ALL.iter().map(|essentials| (essentials.kind, essentials.title))
 }
 
-fn configured(server: &Server, kind: &HandlerKind, essentials: &Essentials) -> Option<Service> {
-    if essentials.sort == Sort::Service { services::of_kind(server, kind) } else { None }
+fn declared(essentials: &Essentials) -> Vec<OptionField> {
+    let Ok(kind) = handler::handlers::find(essentials.kind) else { return Vec::new() };
+    let mut declared = add::declared(essentials.sort, kind);
+    declared.retain(|field| !field.is_advanced);
+    declared
 }
 
-/// The kinds that the user can add, each with its title.
-pub fn kinds(server: &Server, request: &PageRequest) -> Vec<(&'static str, &'static str)> {
-    let tree = server.engine.catalog().routes().map(|_| (ROUTE, "Routing tree"));
-    let is_possible = |(kind, essentials): &(&HandlerKind, &Essentials)| {
-        configured(server, kind, essentials).is_some() || add::may(server, request, essentials.sort)
-    };
-    let kinds = essentials::ALL.iter().filter_map(|essentials| find(essentials.kind)).filter(is_possible);
-    tree.into_iter().chain(kinds.map(|(_, essentials)| (essentials.kind, essentials.title))).collect()
+fn is_required(essentials: &Essentials, field: &OptionField) -> bool {
+    essentials.field(field.name).is_some_and(|essential| essential.is_required)
 }
 
-/// The fields to fill in, and whose they are. A handler supplies what a configured service lacks, such as its recipients.
-fn declared(
-    server: &Server,
-    kind: &'static HandlerKind,
-    essentials: &Essentials,
-) -> (Sort, Vec<OptionField>) {
-    let Some(service) = configured(server, kind, essentials) else {
-        return (
-            essentials.sort,
-            add::declared(essentials.sort, kind).into_iter().filter(|field| !field.is_advanced).collect(),
-        );
-    };
-
-    let settings = service.settings(server);
-    let is_empty = |value: &Value| value.is_null() || *value == "" || *value == json!([]);
-    let mut options = add::declared(Sort::Handler, kind);
-    options.retain(|option| {
-        essentials.required.contains(&option.name) && settings.get(option.name).is_some_and(is_empty)
-    });
-    (Sort::Handler, options)
+pub fn fields(kind: &str, typed: &Query) -> Vec<Field> {
+    let Some(essentials) = essentials::of(kind) else { return Vec::new() };
+    let field =
+        |field: &OptionField| Field { is_required: is_required(essentials, field), ..field.field(typed) };
+    declared(essentials).iter().map(field).collect()
 }
 
-pub fn fields(server: &Server, kind: &str, typed: &Query) -> Vec<Field> {
-    let Some((kind, essentials)) = find(kind) else { return Vec::new() };
-    let field = |field: &OptionField| Field {
-        is_required: essentials.required.contains(&field.name),
-        ..field.field(typed)
-    };
-    declared(server, kind, essentials).1.iter().map(field).collect()
-}
+/// A receiver of the routing tree with one integration.
+pub fn receiver(name: &str, kind: &str, form: &Query) -> Result<Value, String> {
+    let essentials = essentials::of(kind).ok_or("choose a receiver")?;
+    let declared = declared(essentials);
+    let given = fields::read(&declared, form)?;
 
-/// The handler is named after its kind.
-pub async fn add(submission: &Submission, kind: &str, topic: &str) -> Result<(), ApiError> {
-    let mut options = Map::new();
-    if kind != ROUTE {
-        let (kind, essentials) = find(kind).ok_or_else(|| ApiError::invalid("choose a receiver"))?;
-        let (sort, declared) = declared(&submission.server, kind, essentials);
-        let given = fields::read(&declared, &submission.form).map_err(ApiError::Invalid)?;
-
-        let mut required = declared.iter().filter(|option| essentials.required.contains(&option.name));
-        if let Some(missing) = required.find(|option| !given.contains_key(option.name)) {
-            return Err(ApiError::Invalid(format!("{} is required", missing.name)));
-        }
-
-        match sort {
-            Sort::Service => drop(services::add(submission, kind, given).await?),
-            Sort::Handler => options = given,
-        }
-        options.insert(CATCH_UP.to_owned(), true.into());
+    let mut required = declared.iter().filter(|field| is_required(essentials, field));
+    if let Some(missing) = required.find(|field| !given.contains_key(field.name)) {
+        return Err(format!("{} is required", missing.label));
     }
 
-    let handler = handler_request::HandlerRequest {
-        spec: HandlerSpec::new(kind, kind, options),
-        topic: topic.to_owned(),
-        ignored: Vec::new(),
+    let (list, mut settings) = match kind {
+        "slack" => ("slack_configs", json!({ "api_url": given["url"] })),
+        "pagerduty2" => {
+            ("pagerduty_configs", json!({ "routing_key": given["routing-key"], "send_acknowledged": true }))
+        }
+        "smtp" => ("email_configs", email(&given)),
+        "teams" => ("msteamsv2_configs", json!({ "webhook_url": given["channel-url"] })),
+        "opsgenie2" => {
+            ("opsgenie_configs", json!({ "api_key": given["api-key"], "send_acknowledged": true }))
+        }
+        "discord" => ("discord_configs", json!({ "webhook_url": given["url"] })),
+        "telegram" => {
+            let chat: i64 = plain(&given["chat-id"]).parse().map_err(|_| "Chat ID must be a number")?;
+            ("telegram_configs", json!({ "bot_token": given["token"], "chat_id": chat }))
+        }
+        _ => ("webhook_configs", json!({ "url": given["url"] })),
     };
-    submission.actor.create_handler(topic, &handler).await.map(drop)
+    settings["send_resolved"] = true.into();
+    Ok(json!({ "name": name, list: [settings] }))
+}
+
+fn email(given: &Map<String, Value>) -> Value {
+    let port = given.get("port").and_then(Value::as_i64).unwrap_or(SMTP_PORT);
+    let recipients: Vec<String> = given["to"].as_array().into_iter().flatten().map(plain).collect();
+
+    // A local relay often has no certificate.
+    let is_relay = port == SMTP_PORT && !given.contains_key("password");
+    let mut settings = json!({
+        "smarthost": format!("{}:{port}", plain(&given["host"])),
+        "from": given["from"],
+        "to": recipients.join(", "),
+        "require_tls": !is_relay,
+    });
+
+    for (field, key) in [("username", "auth_username"), ("password", "auth_password")] {
+        if let Some(value) = given.get(field) {
+            settings[key] = value.clone();
+        }
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_makes_a_valid_receiver() {
+        for essentials in &essentials::ALL {
+            let value = |name: &str| match name {
+                "port" | "chat-id" => "587",
+                "from" | "to" => "ops@example.com",
+                "url" | "channel-url" => "https://example.com/hook",
+                _ => "text",
+            };
+            let field = |name| (format!("option-{name}"), value(name).to_owned());
+            let form = Query(essentials.fields.iter().map(|essential| field(essential.name)).collect());
+            assert_eq!(fields(essentials.kind, &form).len(), essentials.fields.len(), "{}", essentials.kind);
+
+            let receiver = receiver("ops", essentials.kind, &form).expect("a complete form");
+            let (routes, findings) =
+                routing::Routes::read(json!({ "route": { "receiver": "ops" }, "receivers": [receiver] }));
+            let findings = handler::receivers::check(&routes, findings);
+            assert!(findings.errors.is_empty() && findings.warnings.is_empty(), "{findings:?}");
+        }
+    }
 }

@@ -24,7 +24,7 @@ async fn edit(
     fields: &[(&str, &str)],
 ) -> crate::fixture::Response {
     let modified = server.engine.stored_task(task).expect("a task").modified.to_string();
-    let fields = [&[("do", action), ("modified", &modified), ("data", "last:60")], fields].concat();
+    let fields = [fields, &[("do", action), ("modified", &modified), ("data", "last:60")]].concat();
     Form::new(&format!("/console/tasks/{task}"), &fields).submit(server).await
 }
 
@@ -35,12 +35,20 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
     write(&server, |_| "system,host=web1 load5=0.5,n_cpus=4i".to_owned()).await;
     shows(&server.get("/console").await, &["Ready-made rules for telegraf", "Set up 7 rules"]);
     let form = Form::open(&server, "/console/setup?set=telegraf").await;
-    assert_eq!(form.fields.len(), 1);
-    shows(&form.submit(&server).await, &["url is required"]);
+    assert_eq!(form.fields.len(), 2);
+    shows(&form.submit(&server).await, &["Webhook URL is required"]);
+    let form = form.with(&[("option-url", &slack.url())]);
+    shows(&form.clone().with(&[("address", "farad")]).submit(&server).await, &["must start with http://"]);
     shows(
-        &form.with(&[("option-url", &slack.url())]).save(&server).await,
-        &["The rules are set up", "telegraf-disk"],
+        &form.clone().with(&[("address", "https://farad.example")]).save(&server).await,
+        &["The rules are set up", "Send a test notification to on-call", "telegraf-disk"],
     );
+    let own = call(&server, "GET", "alerts/topics/farad/handlers", Value::Null).await;
+    assert_eq!(own["handlers"][0]["kind"], "route");
+
+    let tree = call(&server, "GET", "alerts/routes", Value::Null).await;
+    shows(&form.with(&[("address", "")]).submit(&server).await, &["a routing tree exists already"]);
+    assert_eq!(call(&server, "GET", "alerts/routes", Value::Null).await, tree);
     assert!(!text(&server.get("/console/start").await).contains("Ready-made"));
 
     call(&server, "PATCH", "tables/thresholds", json!({"rows": {"cpu/web3": {"warn": 99.5, "crit": 99.9}}}))
@@ -57,12 +65,17 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
         slack.requests().iter().any(|request| request.text().contains("CPU usage on web1"))
     })
     .await;
+    let link = slack.requests()[0].json()["attachments"][0]["title_link"].clone();
+    assert!(
+        link.as_str().is_some_and(|link| link.starts_with("https://farad.example/console/alert?")),
+        "{link}"
+    );
     let page = server.get("/console/tasks/telegraf-cpu").await;
     shows(
         &page,
         &[
             "1 critical 1 pending 2 ok",
-            "host=web2PENDING 8 min of 15 min95warning 90 critical 98",
+            "host=web2PENDING 8 min of 15 min95%warning 90% critical 98%",
             "warning 99.5",
         ],
     );
@@ -72,6 +85,10 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
 
     let tried = edit(&server, "telegraf-cpu", "try", &[("var.pending", "5m")]).await;
     shows(&tried, &["1 alert appears"]);
+    let tried = edit(&server, "telegraf-cpu", "try", &[("var.warn", "10"), ("data", "last:10")]).await;
+    shows(&tried, &["Over the last hour"]);
+    let tried = edit(&server, "telegraf-cpu", "try", &[("var.pending", "30m")]).await;
+    shows(&tried, &["PENDING host=web1; host=web2", "for less than 30 min"]);
     shows(
         &edit(&server, "telegraf-cpu", "save", &[("var.pending", "5")]).await,
         &["Not saved: pending: 5 is not a duration"],

@@ -89,6 +89,27 @@ fn equalities(expr: &Expr, fixed: &mut BTreeSet<String>) {
     }
 }
 
+pub fn sample_tags(flow: &Flow<'_>, found: &mut Findings) {
+    for (at, step) in alerts(flow) {
+        let Some(by) = flow.input_groups(at) else { continue };
+        let is_by_host = by.all || by.tags.iter().any(|tag| matches!(&**tag, "host" | "instance"));
+        if is_by_host || by.tags.is_empty() || step.text("topic").is_none() {
+            continue;
+        }
+
+        let percentile = flow.above(at).next().filter(|above| above.kind == "percentile");
+        if let Some(percentile) = percentile
+            && flow.inputs[at].tags.may_have("host")
+        {
+            found.at(
+                &percentile.call,
+                "The percentile keeps all tags of the sample that it selects, so a silence or a route for one host can match the alert of the whole group.".to_owned(),
+                "Remove such tags before the alert: |delete().tag('host').",
+            );
+        }
+    }
+}
+
 pub fn same_id(flow: &Flow<'_>, found: &mut Findings) {
     let with_topic: Vec<(&str, &Step)> =
         alerts(flow).filter_map(|(_, step)| Some((step.text("topic")?, step))).collect();

@@ -182,6 +182,14 @@ impl Alert {
         &self.message
     }
 
+    /// The first word of plain text after the message has read a field. It is usually the field's unit.
+    pub fn word_after(&self, field: &str) -> Option<&str> {
+        let (_, rest) = self.message.split_once(&format!(".Fields \"{field}\""))?;
+        let texts = rest.split("}}").skip(1).filter_map(|part| part.split("{{").next());
+        let word = texts.flat_map(str::split_whitespace).next()?;
+        Some(word.trim_end_matches(['.', ',', ';', ':', ')']))
+    }
+
     /// `None` if no condition compares a number.
     pub fn thresholds(&self) -> Option<Thresholds> {
         WatchedValue::of(&self.levels).map(|watched| watched.thresholds())
