@@ -117,7 +117,8 @@ impl Alerting {
         is_in_tree.then_some(tree)
     }
 
-    pub(crate) fn is_routed(&self, topic: &str) -> bool {
+    /// Whether a topic passes its alerts to the routing tree, if there is one.
+    pub fn is_routed(&self, topic: &str) -> bool {
         topic == RECEIVED
             || self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
     }

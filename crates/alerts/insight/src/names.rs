@@ -1,7 +1,6 @@
 //! The names of receivers and holds that users see.
 
-use alert_types::{ReceiverKind, Role};
-use alerting::received::RECEIVED;
+use alert_types::ReceiverKind;
 use alerting::{Alerting, Hold};
 use catalog::Task;
 use serde_json::Value;
@@ -56,10 +55,4 @@ pub fn hold(hold: &Hold) -> String {
         Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
         Hold::Unreported => "its source has not reported since the downtime".to_owned(),
     }
-}
-
-/// Whether the routing tree gets alerts of a topic.
-pub(crate) fn is_routed(alerting: &Alerting, topic: &str) -> bool {
-    let has_route = || alerting.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route));
-    alerting.tree.is_some() && (topic == RECEIVED || has_route())
 }

@@ -52,7 +52,8 @@ impl Case<'_> {
     /// See [`Explanation::watches`].
     fn watches(&self) -> Option<bool> {
         let has_own_group = self.group().is_some() && self.ungrouped_tags().is_empty();
-        let watches = has_own_group || has_arrivals(&self.summary);
+        let has_arrivals = self.summary.arrived.values().any(|activity| activity.periods().next().is_some());
+        let watches = has_own_group || has_arrivals;
         (watches || self.is_complete).then_some(watches)
     }
 
@@ -61,10 +62,6 @@ impl Case<'_> {
         let is_absent = |tag: &&str| self.group().is_some_and(|entry| entry.group.tags.get(tag).is_none());
         self.matchers.iter().map(|(tag, _)| &**tag).filter(is_absent).collect()
     }
-}
-
-fn has_arrivals(summary: &TaskSummary) -> bool {
-    summary.arrived.values().any(|activity| activity.periods().next().is_some())
 }
 
 fn step(stage: Stage, stop: Option<Stop>, text: impl Into<String>) -> Step {

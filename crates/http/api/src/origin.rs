@@ -35,6 +35,12 @@ impl Origins {
         self.allowed.iter().any(same)
     }
 
+    /// Whether a page at this address may make changes without a session.
+    pub fn accepts_page(&self, url: &str) -> bool {
+        let is_own = url.parse::<Uri>().is_ok_and(|url| url.host().is_some_and(|host| self.is_known(host)));
+        is_own || HeaderValue::from_str(url.trim_end_matches('/')).is_ok_and(|origin| self.allow(&origin))
+    }
+
     /// The reason to refuse a request, if there is one. Only browsers send `Origin`.
     pub fn refuse(&self, method: &Method, headers: &HeaderMap) -> Option<String> {
         if method.is_safe() {

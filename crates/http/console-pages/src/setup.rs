@@ -125,6 +125,8 @@ fn installed(setup: &Setup) -> Markup {
                 }
             }
         }
+        p.meta { "To change a receiver of the routing tree, edit the output of " code { "kapacitor routes show" }
+            " and pass it to " code { "kapacitor routes apply" } "." }
         h2 { "Rules" }
         p.meta { "Each page shows the hosts with their values, and lets you change the thresholds." }
         ul.rules { @for id in &setup.offer.rules { li { a href=(page(&["tasks", id], &[])) { b { (id) } } } } }

@@ -87,20 +87,23 @@ pub fn plural(count: usize, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The name of a setting or a variable in a person's words: `channel-url` as `Channel URL`.
+/// The name of a setting in a person's words: `channel-url` as `Channel URL`.
 pub fn label(name: &str) -> String {
     const ACRONYMS: [&str; 8] = ["api", "ca", "html", "id", "sasl", "ssl", "tls", "url"];
-    match name {
-        "warn" => return "Warning threshold".to_owned(),
-        "crit" => return "Critical threshold".to_owned(),
-        "pending" => return "Pending period".to_owned(),
-        _ => {}
-    }
-
     let spelled = |word: &str| if ACRONYMS.contains(&word) { word.to_uppercase() } else { word.to_owned() };
     let words = name.split(['-', '_']).map(spelled).collect::<Vec<_>>().join(" ");
     let mut chars = words.chars();
     chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
+}
+
+/// The label of a script's variable. The library's short names are spelled out.
+pub fn variable_label(name: &str) -> String {
+    match name {
+        "warn" => "Warning at".to_owned(),
+        "crit" => "Critical at".to_owned(),
+        "pending" => "Pending period".to_owned(),
+        _ => label(name),
+    }
 }
 
 pub fn value(value: &Value) -> String {

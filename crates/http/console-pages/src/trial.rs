@@ -8,6 +8,7 @@ use crate::text::{plural, short, shown, span};
 use jiff::tz::TimeZone;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use timeline::{AlertComparison, Difference, Episode, Plot, date_and_time, drawing};
 
 /// The id of the form with the script. The choice of groups in a trial's result belongs to it.
@@ -38,6 +39,8 @@ pub struct Comparison {
     /// There is no saved script.
     pub is_new: bool,
     pub is_without_data: bool,
+    /// The time that a script needs to fire, if the data is shorter.
+    pub needs: Option<Duration>,
     /// The number of alerts with each difference.
     pub counts: BTreeMap<Difference, usize>,
     /// There may be more.
@@ -109,6 +112,9 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
             "."
             @if !alerts.is_empty() { " Time zone of the alerts: " (zone.iana_name().unwrap_or("UTC")) "." }
         }
+        @if let Some(needed) = comparison.needs {
+            p.caution { "The rule needs " (span(needed.as_nanos() as i64)) " of data to fire. Try it over a longer recording." }
+        }
         @for plot in &comparison.plots { (pending(plot)) }
         (plots::charts(&comparison.plots, &comparison.groups))
         (group_choice(comparison))
@@ -152,7 +158,7 @@ fn pending(plot: &Plot) -> Markup {
             p {
                 span.level.pending { "PENDING" } " " (short(&named.join("; "), 600))
                 @if !others.is_empty() { " and " (others.len()) " more" }
-                " – beyond the threshold at the end, but for less than " (span(plot.pending_period)) "."
+                " – the condition holds at the end, but for less than " (span(plot.pending_period)) "."
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The variables of a script as form fields, in the units in which people write them.
 
 use crate::limit::{self, quote};
-use crate::text::{label, short, shown};
+use crate::text::{short, shown, variable_label};
 use crate::trial::FORM;
 use crate::url::Query;
 use maud::{Markup, html};
@@ -150,7 +150,7 @@ impl Variable {
 
         html! {
             div.variable {
-                label for=(name) title=(shown(&self.name)) { (shown(&label(&self.name))) }
+                label for=(name) title=(shown(&self.name)) { (shown(&variable_label(&self.name))) }
                 @if text.contains('\n') {
                     textarea id=(name) name=(name) form=(FORM) rows="4" spellcheck="false" aria-describedby=(about)
                         readonly[is_read_only] { "\n" (text) }

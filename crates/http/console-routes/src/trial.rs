@@ -85,18 +85,18 @@ pub fn unsaved(id: &str, dbrps: Vec<Dbrp>, vars: BTreeMap<String, Var>) -> Task 
     }
 }
 
-/// Replaces a period in which the script could hardly fire with the longest one.
-async fn long_enough(server: &Server, task: &Task, script: &str, chosen: Choice) -> Choice {
-    let Some(past) = period(&chosen.value) else { return chosen };
+/// Zero for a script that does not compile, which the trial itself reports.
+async fn time_to_fire(server: &Server, task: &Task, script: &str) -> Duration {
     let engine = &server.engine;
-    let time_to_fire = || {
-        let (_, compiled) = compile_script(script, &task.vars, &engine.functions()).ok()?;
-        Some(compiled.graph.time_to_fire())
-    };
+    let compile = || compile_script(script, &task.vars, &engine.functions()).ok();
+    let needed = engine.check_script(|| compile().map(|(_, compiled)| compiled.graph.time_to_fire())).await;
+    needed.ok().flatten().unwrap_or_default()
+}
 
-    // The trial itself reports a script that does not compile.
-    let needed = engine.check_script(time_to_fire).await.ok().flatten().unwrap_or_default();
-    if needed <= past / 2 { chosen } else { periods().last().unwrap_or(chosen) }
+/// Replaces a period in which a script could hardly fire with the longest one.
+fn long_enough(chosen: Choice, needed: Duration) -> Choice {
+    let is_too_short = period(&chosen.value).is_some_and(|past| past / 2 < needed);
+    periods().last().filter(|_| is_too_short).unwrap_or(chosen)
 }
 
 impl Submission {
@@ -110,7 +110,13 @@ impl Submission {
             let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
             return TrialResult { data: String::new(), outcome: Err(why) };
         };
-        let Choice { value, name } = long_enough(server, task, script, chosen).await;
+        let mut needed = time_to_fire(server, task, script).await;
+        if let Some(saved) = saved {
+            needed = needed.max(time_to_fire(server, saved, &saved.script).await);
+        }
+
+        let Choice { value, name } = long_enough(chosen, needed);
+        let is_too_short = period(&value).is_some_and(|past| past < needed);
         let data = match period(&value) {
             Some(past) => TrialData::Last(past),
             None => TrialData::Recording(value.replacen(RECORDING, "", 1)),
@@ -128,6 +134,7 @@ impl Submission {
         let shown = |compared: jobs::Comparison| Comparison {
             is_new: saved.is_none(),
             is_without_data: compared.is_without_data(),
+            needs: is_too_short.then_some(needed),
             counts: compared.counts,
             alerts: compared.alerts,
             remark: compared.remark,

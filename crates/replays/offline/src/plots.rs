@@ -11,6 +11,7 @@ use pipeline::rowwise::{Expression, compile_lambda};
 use pipeline::state::States;
 use std::any::Any;
 use std::sync::Arc;
+use tick::ast::Expr;
 use timeline::Plot;
 
 /// Limits both the alerts and the fields that are plotted.
@@ -43,18 +44,25 @@ impl Plots {
     pub fn attach(graph: &mut Graph, node: Option<usize>) -> Plots {
         let plots = Plots::default();
         for (slot, (at, compared)) in thresholds_near(graph, node).into_iter().enumerate() {
+            let Some(alert) = graph.nodes[at].downcast::<Alert>() else { continue };
             let plot = Plot {
-                unit_word: graph.word_after(&compared.title).to_owned(),
-                pending_period: graph.nodes[at].downcast::<Alert>().map_or(0, Alert::pending_period),
+                unit_word: alert.word_after(&compared.title).unwrap_or_default().to_owned(),
+                pending_period: alert.pending_period(),
                 ..Plot::new(&compared.title)
             };
             plots.0.lock().alerts.push((graph.name(at).into(), plot));
-            let parent = graph.nodes[at].parents[0];
-            attach(graph, parent, Box::new(Probe { plots: plots.clone(), alert: Some((slot, compared)) }));
+
+            let conditions = alert.rules().map(|(_, condition)| condition.clone()).collect();
+            let probe = Probe { plots: plots.clone(), alert: Some((slot, compared)), conditions };
+            attach(graph, graph.nodes[at].parents[0], Box::new(probe));
         }
 
         if let Some(node) = node {
-            attach(graph, node, Box::new(Probe { plots: plots.clone(), alert: None }));
+            attach(
+                graph,
+                node,
+                Box::new(Probe { plots: plots.clone(), alert: None, conditions: Vec::new() }),
+            );
         }
         plots
     }
@@ -83,11 +91,14 @@ struct Probe {
     plots: Plots,
     /// The position of the alert's plot, and what it compares. `None` records all numeric fields.
     alert: Option<(usize, Thresholds)>,
+    /// Those of the alert's levels.
+    conditions: Vec<Arc<Expr>>,
 }
 
 struct Operator {
     probe: Probe,
     value: Option<Expression>,
+    conditions: Vec<Expression>,
 }
 
 impl Definition for Probe {
@@ -99,7 +110,12 @@ impl Definition for Probe {
         let compile =
             |(_, compared): &(usize, Thresholds)| compile_lambda(&compared.value, "the plotted value");
         let value = self.alert.as_ref().map(compile).transpose()?.map(Expression::new);
-        Ok(Box::new(Operator { probe: self.clone(), value }))
+
+        // The state of a group belongs to the value.
+        let conditions = self.conditions.iter().filter_map(|condition| compile_lambda(condition, "").ok());
+        let conditions =
+            conditions.filter(|condition| !condition.is_stateful()).map(Expression::new).collect();
+        Ok(Box::new(Operator { probe: self.clone(), value, conditions }))
     }
 }
 
@@ -128,6 +144,12 @@ impl Operator {
         // The alert node reports the errors.
         let mut active = Mask::all(rows.len());
         let (values, _) = value.column(cx, rows, &[], &mut active, group, states, 0, |state| state);
+        let mut held = Vec::new();
+        for (binding, condition) in (1..).zip(&self.conditions) {
+            let mut all = Mask::all(rows.len());
+            held.push(condition.column(cx, rows, &[], &mut all, group, states, binding, |state| state).0);
+        }
+
         let mut recorded = self.probe.plots.0.lock();
         let Some((_, plot)) = recorded.alerts.get_mut(*slot) else { return };
         for (row, (group, time)) in places.iter().enumerate().filter(|(row, _)| active.get(*row)) {
@@ -136,10 +158,7 @@ impl Operator {
             let of_field = |(level, field): &(Level, String)| Some((*level, number(rows.value(field, row))?));
             series.thresholds.extend(compared.constants.iter().copied());
             series.thresholds.extend(compared.fields.iter().filter_map(of_field));
-
-            let is_beyond =
-                |threshold: &f64| if compared.is_falling { value < *threshold } else { value > *threshold };
-            series.is_beyond = series.thresholds.values().any(is_beyond);
+            series.meets_condition = held.iter().any(|column| column.get(row) == Some(Value::Bool(true)));
         }
     }
 

@@ -41,8 +41,8 @@ pub struct Series {
     /// The latest threshold of each level.
     pub thresholds: BTreeMap<Level, f64>,
     pub changes: Vec<(Time, Level)>,
-    /// The latest value is beyond a threshold.
-    pub is_beyond: bool,
+    /// The latest point meets a condition of the alert.
+    pub meets_condition: bool,
 }
 
 impl Plot {
@@ -90,11 +90,11 @@ impl Plot {
         }
     }
 
-    /// The groups that are beyond a threshold at the end, but have not completed the pending period.
+    /// The groups that meet a condition at the end, but have not completed the pending period.
     pub fn pending(&self) -> impl Iterator<Item = &str> {
         let is_pending = |series: &Series| {
             let is_firing = series.changes.last().is_some_and(|(_, level)| *level != Level::Ok);
-            self.pending_period > 0 && series.is_beyond && !is_firing
+            self.pending_period > 0 && series.meets_condition && !is_firing
         };
         self.groups.iter().filter(move |(_, series)| is_pending(series)).map(|(name, _)| name.as_str())
     }

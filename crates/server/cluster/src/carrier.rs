@@ -94,6 +94,8 @@ pub mod kind {
     pub const CLAIM_WRITE: u32 = 45;
     /// Asks for a member's time.
     pub const TIME: u32 = 46;
+    /// Asks which tasks have had points with some tags.
+    pub const WATCHERS: u32 = 47;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -63,6 +63,7 @@ fn calls(samples: &mut Samples) {
     call::<GetLatest>(samples, "GetLatest");
     call::<GetLive>(samples, "GetLive");
     call::<crate::summaries::GetSummary>(samples, "GetSummary");
+    call::<crate::summaries::watchers::GetWatchers>(samples, "GetWatchers");
     call::<crate::targets::GetTargets>(samples, "GetTargets");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");

@@ -1,5 +1,9 @@
 //! Selects from the [summaries](pipeline::summary) of all shards what concerns some groups of one task.
 
+pub(crate) mod watchers;
+
+pub use watchers::watchers;
+
 use crate::calls::{Call, Envelope, kind};
 use crate::host::Host;
 use crate::membership::Membership;
@@ -215,11 +219,17 @@ pub fn tag_of(matcher: &Matcher) -> String {
     name.strip_prefix("tag:").unwrap_or(&name).to_owned()
 }
 
-impl Selection {
-    fn has_series(&self, tags: &TagSet) -> bool {
-        self.matchers.iter().all(|(tag, matcher)| matcher.matches_value(tags.get(tag).unwrap_or_default()))
-    }
+/// Each with the name of its tag.
+fn parse_matchers(sources: &[String]) -> Vec<(String, Matcher)> {
+    let matchers = sources.iter().filter_map(|text| Matcher::parse(text).ok());
+    matchers.map(|matcher| (tag_of(&matcher), matcher)).collect()
+}
 
+fn has_tags(matchers: &[(String, Matcher)], tags: &TagSet) -> bool {
+    matchers.iter().all(|(tag, matcher)| matcher.matches_value(tags.get(tag).unwrap_or_default()))
+}
+
+impl Selection {
     fn has_group(&self, groups: Groups<'_>, group: u32) -> bool {
         if self.matchers.is_empty() {
             return true;
@@ -332,7 +342,7 @@ impl Selection {
                 let series = shard.series().get(number);
                 if source.matches(&series.origin)
                     && task.in_dbrps(&series.origin)
-                    && self.has_series(&series.tags)
+                    && has_tags(&self.matchers, &series.tags)
                 {
                     arrived.merge(activity);
                     for (tag, value) in series.tags.iter().filter(|_| !self.matchers.is_empty()) {
@@ -346,9 +356,7 @@ impl Selection {
 }
 
 async fn of_shards(host: &Host, request: &GetSummary) -> TaskSummary {
-    let matchers = request.matchers.iter().filter_map(|text| Matcher::parse(text).ok());
-    let matchers = matchers.map(|matcher| (tag_of(&matcher), matcher)).collect();
-    let selection = Selection { request: request.clone(), matchers };
+    let selection = Selection { request: request.clone(), matchers: parse_matchers(&request.matchers) };
     let mut all = TaskSummary::default();
     for (_, found) in host.read_shards(WORKER_TIMEOUT, move |shard| selection.read(shard)).await {
         all.add(found, request);
@@ -358,6 +366,7 @@ async fn of_shards(host: &Host, request: &GetSummary) -> TaskSummary {
 
 pub(crate) fn serve(host: &Arc<Host>) {
     host.calls.serve(host, |host, request: GetSummary| async move { of_shards(&host, &request).await });
+    watchers::serve(host);
 }
 
 /// Asks all members. The matchers must be valid.

@@ -93,10 +93,12 @@ impl Graph {
         self.nodes.iter().filter_map(regression).any(|node| node.is_never(field, value))
     }
 
-    /// The word that an alert's message puts after a field's value, such as `%`. Empty if there is none.
+    /// The word that the alerts' messages put after a field's value, such as `%`. Empty unless they agree on one.
     pub fn word_after(&self, field: &str) -> &str {
-        let mut alerts = self.nodes.iter().filter_map(GraphNode::downcast::<nodes::alert::Alert>);
-        alerts.find_map(|alert| alert.word_after(field)).unwrap_or_default()
+        let alerts = self.nodes.iter().filter_map(GraphNode::downcast::<nodes::alert::Alert>);
+        let mut words = alerts.filter_map(|alert| alert.word_after(field));
+        let first = words.next().unwrap_or_default();
+        if words.all(|word| word == first) { first } else { "" }
     }
 
     /// False if a few points may keep a shard busy for long: each union of a node with itself doubles its points, and a

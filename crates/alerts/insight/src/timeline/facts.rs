@@ -112,7 +112,7 @@ fn without_notes<'a>(alerting: &Alerting, number: u64, change: &Change) -> Vec<F
         findings.push(dropped(names::receiver(alerting, &lost.topic, &lost.handler), lost.why()));
     }
 
-    if change.topics.iter().any(|topic| names::is_routed(alerting, topic)) {
+    if alerting.tree.is_some() && change.topics.iter().any(|topic| alerting.is_routed(topic)) {
         let text = "The notifications of the routing tree were not recorded before release 0.5.0.";
         findings.push(Finding::new(EntryKind::Unknown, Some(Stop::Unknown), text));
     } else if findings.is_empty() && change.level != Level::Ok {

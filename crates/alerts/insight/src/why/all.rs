@@ -1,9 +1,9 @@
 //! Asks `why` of all rules that watch a host.
 
-use super::{Explanation, explain, has_arrivals, suggest, tag_matchers};
+use super::{Explanation, explain, suggest, tag_matchers};
 use api_types::WhyAll;
 use catalog::Status;
-use engine::summaries::{GetSummary, Purpose};
+use engine::summaries::watchers;
 use engine::{Engine, TaskError};
 use futures::StreamExt;
 use model::Time;
@@ -39,20 +39,20 @@ pub async fn why_all(
     }
     enabled.retain(|id| engine.running_task(id).is_none_or(|task| !task.alerts.is_empty()));
 
-    let mut explained = futures::stream::iter(enabled.clone())
-        .map(|id| async move {
-            if is_unconcerned(engine, &id, matchers, at).await {
-                return None;
-            }
-            // The task may have been deleted meanwhile.
-            explain(engine, &id, matchers, at).await.ok()
-        })
+    let mut candidates = enabled.clone();
+    if let Some(watchers) = watchers(&engine.host, &*engine.membership, matchers).await {
+        candidates.retain(|id| watchers.contains(id) || engine.running_task(id).is_none());
+    }
+
+    let mut explained = futures::stream::iter(candidates)
+        .map(|id| async move { explain(engine, &id, matchers, at).await })
         .buffered(CONCURRENT_MAX);
 
     let mut all = WhyAll::default();
     let mut unchecked = disabled;
     while let Some(explanation) = explained.next().await {
-        let Some(Explanation { why, watches }) = explanation else { continue };
+        // The task may have been deleted meanwhile.
+        let Ok(Explanation { why, watches }) = explanation else { continue };
         match watches {
             Some(true) if all.rules.len() == rules_max => {
                 all.notes.push(format!("These are the first {rules_max} rules. kapacitor why lists all."));
@@ -78,20 +78,6 @@ pub async fn why_all(
 
     all.notes.extend(unchecked_note(unchecked));
     Ok(all)
-}
-
-/// Whether a task is known to have had no points that match. That costs much less than an explanation.
-async fn is_unconcerned(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> bool {
-    let request = GetSummary {
-        task: id.to_owned(),
-        matchers: matchers.to_vec(),
-        at: at.unwrap_or_else(|| engine.options().clock.wall()),
-        purpose: Purpose::Explain,
-        limit: 1,
-    };
-    let summary = crate::summary(engine, &request).await;
-    let is_complete = engine.running_task(id).is_some() && crate::gaps(engine, &summary).is_empty();
-    is_complete && summary.groups.is_empty() && !has_arrivals(&summary)
 }
 
 fn unchecked_note(mut tasks: Vec<String>) -> Option<String> {

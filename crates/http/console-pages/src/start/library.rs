@@ -104,7 +104,7 @@ impl Variable {
         let suggests = is_required && self.kind == ValueType::Lambda;
         html! {
             div.variable {
-                label for=(name) { (crate::text::label(&self.name)) }
+                label for=(name) { (crate::text::variable_label(&self.name)) }
                 @if self.is_field() {
                     select id=(name) name=(name) required aria-invalid=[invalid] aria-describedby=(about) {
                         option value="" { "Choose a field" }

@@ -59,7 +59,8 @@ pub fn receiver(name: &str, kind: &str, form: &Query) -> Result<Value, String> {
             let chat: i64 = plain(&given["chat-id"]).parse().map_err(|_| "Chat ID must be a number")?;
             ("telegram_configs", json!({ "bot_token": given["token"], "chat_id": chat }))
         }
-        _ => ("webhook_configs", json!({ "url": given["url"] })),
+        "post" => ("webhook_configs", json!({ "url": given["url"] })),
+        _ => return Err(format!("the routing tree has no integration for {kind}")),
     };
     settings["send_resolved"] = true.into();
     Ok(json!({ "name": name, list: [settings] }))

@@ -22,7 +22,7 @@ pub fn kinds(catalog: &Catalog) -> Vec<(&'static str, &'static str)> {
 
     if catalog.routes().is_none() {
         kinds.extend(quick::kinds());
-    } else if !is_routed(catalog, TOPIC) {
+    } else if !catalog.alerting().is_routed(TOPIC) {
         kinds.push((ROUTE, "Routing tree"));
     }
     kinds
@@ -30,10 +30,6 @@ pub fn kinds(catalog: &Catalog) -> Vec<(&'static str, &'static str)> {
 
 fn has_handlers(catalog: &Catalog, topic: &str) -> bool {
     !catalog.alerting().topics.handlers(topic).is_empty()
-}
-
-fn is_routed(catalog: &Catalog, topic: &str) -> bool {
-    catalog.alerting().topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
 }
 
 /// Whether links need an address from the form.
@@ -44,7 +40,7 @@ pub fn lacks_address(server: &Server) -> bool {
 /// The handlers of the library's topic, and the integrations of the tree's default receiver.
 pub fn testable(catalog: &Catalog) -> Vec<Testable> {
     let mut topics = vec![(TOPIC.into(), None)];
-    if let Some(routes) = catalog.routes().filter(|_| is_routed(catalog, TOPIC)) {
+    if let Some(routes) = catalog.routes().filter(|_| catalog.alerting().is_routed(TOPIC)) {
         topics.push((receiver_topic(&routes.root.receiver), Some(&routes.root.receiver)));
     }
 
@@ -63,21 +59,34 @@ pub fn testable(catalog: &Catalog) -> Vec<Testable> {
 
 /// Creates the tree unless `kind` names what exists, and passes the alerts on to it.
 pub async fn connect(submission: &Submission, kind: &str) -> Result<(), ApiError> {
-    if kind == EXISTING {
-        return Ok(());
-    }
-
-    if kind != ROUTE {
+    if kind != EXISTING && kind != ROUTE {
         let receiver = quick::receiver(RECEIVER, kind, &submission.form).map_err(ApiError::Invalid)?;
-        submission.actor.create_routes(tree(receiver, submission.form.get(ADDRESS).trim())).await?;
+        let address = submission.form.get(ADDRESS).trim();
+        check_address(submission, address).map_err(ApiError::Invalid)?;
+        submission.actor.create_routes(tree(receiver, address)).await?;
     }
 
     let engine = &submission.server.engine;
-    if !is_routed(&engine.catalog(), TOPIC) {
+    let is_routed = || engine.catalog().alerting().is_routed(TOPIC);
+    if kind != EXISTING && !is_routed() {
         route(submission, TOPIC).await?;
     }
-    if !has_handlers(&engine.catalog(), BUILT_IN) {
+    if is_routed() && !has_handlers(&engine.catalog(), BUILT_IN) {
         route(submission, BUILT_IN).await?;
+    }
+    Ok(())
+}
+
+/// Without a login, a console under an unknown name refuses to acknowledge or silence.
+fn check_address(submission: &Submission, address: &str) -> Result<(), String> {
+    if address.is_empty() {
+        return Ok(());
+    }
+
+    config::check_external_url(address).map_err(|why| format!("The address {why}"))?;
+    if submission.request.user.is_none() && !submission.server.settings.origins.accepts_page(address) {
+        return Err("This server does not know that address as its own. Set it as external-url in the section [farad], and restart."
+            .to_owned());
     }
     Ok(())
 }
@@ -95,7 +104,7 @@ fn tree(receiver: Value, address: &str) -> Value {
         "default_urgency": "alertmanager",
         "route": {
             "receiver": RECEIVER,
-            "group_by": ["alertname", "host", "instance"],
+            "group_by": ["alertname", "host", "instance", "engine_host"],
             "group_wait": "10s",
             "group_interval": "1m",
             "repeat_interval": "4h",
@@ -104,7 +113,7 @@ fn tree(receiver: Value, address: &str) -> Value {
         "inhibit_rules": [
             {
                 "source_matchers": [r#"alertname="telegraf-silent""#, r#"host=~".+""#],
-                "target_matchers": [r#"alertname=~"(telegraf|container)-.+""#],
+                "target_matchers": [r#"alertname=~"telegraf-.+""#],
                 "equal": ["host"],
             },
             {

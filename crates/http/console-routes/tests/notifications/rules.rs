@@ -39,8 +39,10 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
     shows(&form.submit(&server).await, &["Webhook URL is required"]);
     let form = form.with(&[("option-url", &slack.url())]);
     shows(&form.clone().with(&[("address", "farad")]).submit(&server).await, &["must start with http://"]);
+    let unknown = form.clone().with(&[("address", "https://farad.example")]);
+    shows(&unknown.submit(&server).await, &["does not know that address"]);
     shows(
-        &form.clone().with(&[("address", "https://farad.example")]).save(&server).await,
+        &form.clone().with(&[("address", "http://10.0.0.7:9092")]).save(&server).await,
         &["The rules are set up", "Send a test notification to on-call", "telegraf-disk"],
     );
     let own = call(&server, "GET", "alerts/topics/farad/handlers", Value::Null).await;
@@ -67,7 +69,7 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
     .await;
     let link = slack.requests()[0].json()["attachments"][0]["title_link"].clone();
     assert!(
-        link.as_str().is_some_and(|link| link.starts_with("https://farad.example/console/alert?")),
+        link.as_str().is_some_and(|link| link.starts_with("http://10.0.0.7:9092/console/alert?")),
         "{link}"
     );
     let page = server.get("/console/tasks/telegraf-cpu").await;

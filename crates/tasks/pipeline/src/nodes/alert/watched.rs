@@ -21,8 +21,6 @@ pub struct Thresholds {
     pub constants: Vec<(Level, f64)>,
     /// Thresholds that come with each point, as from a table.
     pub fields: Vec<(Level, String)>,
-    /// Low values fire.
-    pub is_falling: bool,
 }
 
 pub(super) struct WatchedValue {
@@ -199,13 +197,7 @@ impl WatchedValue {
         let levels = Level::ALL[1..].iter().zip(&self.limits);
         let constants =
             levels.filter_map(|(level, threshold)| Some((*level, threshold.as_ref()?.constant()?))).collect();
-        Thresholds {
-            value: self.expr.clone(),
-            title: self.title(),
-            constants,
-            fields: self.fields.clone(),
-            is_falling: self.is_falling,
-        }
+        Thresholds { value: self.expr.clone(), title: self.title(), constants, fields: self.fields.clone() }
     }
 
     /// `None` if the point has no number for the value.
