@@ -191,6 +191,10 @@ fn state(alert: &Alert) -> &'static str {
         "acknowledged"
     } else if alert.inhibited {
         "inhibited"
+    } else if alert.muted {
+        "muted"
+    } else if alert.no_receiver {
+        "no-receiver"
     } else {
         ""
     }

@@ -123,7 +123,7 @@ pub(super) fn apply(
     }
 
     session.out.flush()?;
-    check(session, &changes)?;
+    let warnings = check(session, &changes)?;
     if is_dry_run {
         return Err(Failure::Differs);
     }
@@ -138,7 +138,7 @@ pub(super) fn apply(
 
     let tables = changes.iter().map(Change::definition).filter(|table| table.kind == DefinitionKind::Table);
     let tables: Vec<String> = tables.map(|table| table.id.clone()).collect();
-    make(session, changes)?;
+    make(session, changes, &warnings)?;
     for name in &tables {
         super::table::warn_of_unread(session, name, |_| true)?;
     }
@@ -332,8 +332,8 @@ fn unmanaged(
     (!exists && !in_files.contains(&kind)).then_some(directory)
 }
 
-/// Validates the new definitions on the server before anything is changed.
-fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
+/// Validates the new definitions on the server before anything is changed. Returns the warnings that it has printed.
+fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<Vec<String>, Failure> {
     let mut new = Vec::new();
     let mut definitions = json!({});
     for (definition, request) in changes.iter().filter_map(Change::request) {
@@ -346,7 +346,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     }
 
     if new.is_empty() {
-        return Ok(());
+        return Ok(Vec::new());
     }
 
     let checked = session.client.check(&definitions)?;
@@ -372,7 +372,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     }
 
     match checked.refused.len() {
-        0 => Ok(()),
+        0 => Ok(checked.warnings.into_iter().map(|found| found.warning).collect()),
         error_count => {
             Err(Failure::Failed(format!("files that the server rejects: {error_count}; nothing was changed")))
         }
@@ -381,15 +381,17 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
 
 /// Applies the changes, and retries rejected ones while any makes progress. Changes may depend on each other, as when a
 /// template has a new variable that its tasks set.
-fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failure> {
+fn make(session: &mut Session<'_>, mut changes: Vec<Change>, printed: &[String]) -> Result<(), Failure> {
     loop {
         let before = changes.len();
         let mut refused = Vec::new();
         for change in changes {
             match change.make(&session.client) {
-                Ok(reloaded) => {
+                Ok(mut report) => {
                     writeln!(session.out, "{}", change.done())?;
-                    for (task, nodes) in &reloaded {
+                    report.warnings.retain(|warning| !printed.contains(warning));
+                    print_warnings(session, &change.definition().id, &report.warnings)?;
+                    for (task, nodes) in &report.reloaded {
                         print_reset_nodes(session, task, nodes)?;
                     }
                 }

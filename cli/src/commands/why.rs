@@ -1,13 +1,14 @@
 //! `kapacitor why`: where a host stopped on its way through a task.
 
 use super::{Command, JSON};
-use crate::client::BASE;
+use crate::client::{BASE, ClientError};
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::{Step, Why, WhyAll, past_time};
 use gofmt::flags::{self, Flag, Kind};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use reqwest::StatusCode;
 use std::io::{self, Write};
 
 pub(super) const WHY: Command = Command {
@@ -40,6 +41,22 @@ const FLAGS: &[Flag] = &[
     JSON,
 ];
 
+/// Adds what the user may have meant to the error for an unknown task.
+fn with_hint(session: &Session<'_>, task: &str, error: ClientError) -> Failure {
+    let is_unknown = matches!(error, ClientError::Refused { status: StatusCode::NOT_FOUND, .. });
+    match Failure::from(error) {
+        Failure::Failed(message) if is_unknown => {
+            let tasks = session.client.tasks("", &["status"]).unwrap_or_default();
+            let hint = match tick::did_you_mean(task, tasks.iter().map(|task| &*task.id)) {
+                Some(nearest) => format!("did you mean {nearest}?"),
+                None => format!("to ask about a host, write host={task}"),
+            };
+            Failure::Failed(format!("{message}; {hint}"))
+        }
+        other => other,
+    }
+}
+
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let zone = &session.surroundings.zone;
@@ -65,8 +82,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return session.print(&why);
     }
 
-    if task.is_some() {
-        let why: Why = session.client.get(&path, &query)?;
+    if let Some(task) = task {
+        let why: Why = session.client.get(&path, &query).map_err(|error| with_hint(session, task, error))?;
         return Ok(print(&mut session.out, &why, zone)?);
     }
 

@@ -18,8 +18,14 @@ pub enum Change {
     Delete(Definition),
 }
 
-/// Tasks that were reloaded, with their nodes whose state was reset.
-type Reloaded = BTreeMap<String, Vec<String>>;
+/// What the server has reported about a change.
+#[derive(Default)]
+pub struct Report {
+    /// Tasks that were reloaded, with their nodes whose state was reset.
+    pub reloaded: BTreeMap<String, Vec<String>>,
+    /// Why a task cannot work. Other definitions got their warnings from the check.
+    pub warnings: Vec<String>,
+}
 
 impl Change {
     /// The new definition, or the deleted one.
@@ -102,41 +108,41 @@ impl Change {
         format!("{verb} {} {}", name(*kind), escape(id, Lines::One))
     }
 
-    pub fn make(&self, client: &Client) -> Result<Reloaded, ClientError> {
+    pub fn make(&self, client: &Client) -> Result<Report, ClientError> {
         let new = match self {
             Change::Create(new) | Change::Update(_, new) => new,
-            Change::Delete(old) => return server::delete(client, old).map(|()| Reloaded::new()),
+            Change::Delete(old) => return server::delete(client, old).map(|()| Report::default()),
         };
 
         if new.kind == Kind::Flux {
-            return flux::put(client, new).map(|()| Reloaded::new());
+            return flux::put(client, new).map(|()| Report::default());
         }
 
         let request = Value::Object(new.request.clone());
         if new.kind == Kind::Routes {
-            return client.set_routes(&request, false).map(|_| Reloaded::new());
+            return client.set_routes(&request, false).map(|_| Report::default());
         }
         if new.kind == Kind::Table {
-            return client.change_table(&new.id, &request["rows"], true).map(|()| Reloaded::new());
+            return client.change_table(&new.id, &request["rows"], true).map(|()| Report::default());
         }
         if new.kind == Kind::Silence {
-            return client.put_silence(&creation(new)).map(|_| Reloaded::new());
+            return client.put_silence(&creation(new)).map(|_| Report::default());
         }
         if let Some((topic, id)) = new.id.split_once('/') {
-            return client.define_topic_handler(topic, id, &request).map(|_| Reloaded::new());
+            return client.define_topic_handler(topic, id, &request).map(|_| Report::default());
         }
 
         // An earlier attempt may have created it although it was refused.
         match (new.kind, server::find(client, new.kind, &new.id)?) {
             (Kind::Template, Some(_)) => {
                 let reloaded = client.update_template(&template_path(&new.id), &request)?;
-                return Ok(reloaded.into_iter().map(|(task, nodes)| (task, nodes.new)).collect());
+                let reloaded = reloaded.into_iter().map(|(task, nodes)| (task, nodes.new)).collect();
+                Ok(Report { reloaded, warnings: Vec::new() })
             }
-            (_, Some(old)) => return Ok(Reloaded::from([(new.id.clone(), change_task(client, &old, new)?)])),
-            (Kind::Template, None) => client.create_template(&creation(new))?,
-            (_, None) => drop(client.create_task(&creation(new))?),
+            (_, Some(old)) => change_task(client, &old, new),
+            (Kind::Template, None) => client.create_template(&creation(new)).map(|()| Report::default()),
+            (_, None) => Ok(Report { warnings: client.create_task(&creation(new))?, ..Report::default() }),
         }
-        Ok(Reloaded::new())
     }
 }
 
@@ -162,8 +168,8 @@ fn creation(definition: &Definition) -> Value {
     Value::Object(request)
 }
 
-/// Changes a task that exists, and reloads it if it is enabled. Returns the nodes whose state was reset.
-fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Vec<String>, ClientError> {
+/// Changes a task that exists, and reloads it if it is enabled.
+fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Report, ClientError> {
     let path = task_path(&new.id);
     let status = old.request.get("status");
     let loses = |name| old.request.contains_key(name) && !new.request.contains_key(name);
@@ -174,13 +180,15 @@ fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Ve
         let mut request = creation(new);
         request["status"] = json!(status);
         client.delete(&path)?;
-        if let Err(error) = client.create_task(&request) {
+        let created = client.create_task(&request);
+        if created.is_err() {
             client.create_task(&creation(old))?;
-            return Err(error);
         }
-        return Ok(Vec::new());
+        return Ok(Report { warnings: created?, ..Report::default() });
     }
 
-    client.update_task(&path, &Value::Object(new.request.clone()))?;
-    if status == Some(&json!(DISABLED)) { Ok(Vec::new()) } else { client.reload_task(&path, false) }
+    let warnings = client.update_task(&path, &Value::Object(new.request.clone()))?;
+    let reset =
+        if status == Some(&json!(DISABLED)) { Vec::new() } else { client.reload_task(&path, false)? };
+    Ok(Report { reloaded: BTreeMap::from([(new.id.clone(), reset)]), warnings })
 }

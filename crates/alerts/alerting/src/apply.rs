@@ -73,6 +73,8 @@ pub struct TopicDecision {
     pub topic: Name,
     /// The event's level in this topic before.
     pub level_before: Level,
+    /// The level of the record that the event has replaced. It differs if another task's alert has the ID too.
+    pub own_level_before: Level,
     pub hold: Option<Hold>,
     pub handlers: Vec<(Arc<HandlerSpec>, Verdict)>,
 }

@@ -1,8 +1,9 @@
 //! Ranks rules and alerts by their [tallies](alert_types::tally).
 
 use crate::{MINUTE, duration, timestamp};
-use alert_types::Labels;
+use alert_types::notes::{Fact, Notes};
 use alert_types::tally::{self, AlertTally, Counts, EXTENSIONS, TALLIES_MAX, Tallies};
+use alert_types::{History, Labels};
 use alerting::Alerting;
 use alerting::received::RECEIVED;
 use api_types::{Noise, NoiseOrder, NoiseReport, Saving};
@@ -71,6 +72,10 @@ pub fn noise(alerting: &Alerting, query: &NoiseQuery<'_>) -> NoiseReport {
         ));
     }
 
+    if has_rejoin(&alerting.history, &period) {
+        notes.push("The notifications that isolated members have sent are not counted.".to_owned());
+    }
+
     NoiseReport {
         start: timestamp(period.start),
         stop: timestamp(period.end),
@@ -78,6 +83,12 @@ pub fn noise(alerting: &Alerting, query: &NoiseQuery<'_>) -> NoiseReport {
         alerts: top(alerts, query),
         notes,
     }
+}
+
+/// Whether a member has rejoined with an alert in a period.
+fn has_rejoin(history: &History, period: &Range<Time>) -> bool {
+    let mut notes = history.iter().filter_map(|(number, _)| history.notes(number)).flat_map(Notes::iter);
+    notes.any(|note| note.fact == Fact::Merged && period.contains(&note.at))
 }
 
 /// The requested period, extended to the hours or days in which the counts are kept.

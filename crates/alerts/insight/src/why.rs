@@ -52,9 +52,12 @@ impl Case<'_> {
     /// See [`Explanation::watches`].
     fn watches(&self) -> Option<bool> {
         let has_own_group = self.group().is_some() && self.ungrouped_tags().is_empty();
-        let has_arrivals = self.summary.arrived.values().any(|activity| activity.periods().next().is_some());
-        let watches = has_own_group || has_arrivals;
+        let watches = has_own_group || self.has_arrivals();
         (watches || self.is_complete).then_some(watches)
+    }
+
+    fn has_arrivals(&self) -> bool {
+        self.summary.arrived.values().any(|activity| activity.periods().next().is_some())
     }
 
     /// The tags of the matchers that the group does not have. Other series share it.
@@ -103,7 +106,7 @@ struct Explanation {
 /// Explains what a task did with the points that match, at a time or now.
 pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> Result<Why, TaskError> {
     let Explanation { mut why, watches } = explain(engine, id, matchers, at).await?;
-    if watches == Some(false) {
+    if watches == Some(false) && why.alert.is_empty() {
         let now = engine.options().clock.wall();
         why.notes.splice(..0, suggest::similar_values(engine, id, &tag_matchers(matchers)?, now).await);
     }
@@ -274,6 +277,16 @@ fn follow(case: &Case<'_>, catalog: &Catalog, now: Time) -> (Vec<Step>, String) 
         return stopped(timed_step(Stage::Task, Some(Stop::Unknown), case.since, text));
     }
 
+    // A crash or a reset loses summaries, but nothing of the history.
+    if case.group().is_none()
+        && let Some(firing) = records.nearby()
+    {
+        let firing = records.worst_of_occurrence(firing);
+        let mut steps = records.steps(&firing);
+        steps.extend(case.has_arrivals().then(|| input::stop(case, alert)));
+        return (steps, firing.id().to_owned());
+    }
+
     let Some(group) = case.group().filter(|entry| entry.state != State::NoData) else {
         if case.group().is_none() && !case.is_complete {
             return stopped(step(
@@ -287,8 +300,14 @@ fn follow(case: &Case<'_>, catalog: &Catalog, now: Time) -> (Vec<Step>, String) 
 
     let mut steps = vec![step(Stage::Input, None, "Its points reach the alert.")];
     steps.extend(latest);
+    if let Some(flapping) = condition::flapping(case, group) {
+        steps.push(flapping);
+        return (steps, String::new());
+    }
+
     match records.nearby().filter(|firing| !condition::was_pending_after(case, group, firing.time())) {
         Some(firing) => {
+            let firing = records.worst_of_occurrence(firing);
             steps.extend(records.steps(&firing));
             (steps, firing.id().to_owned())
         }

@@ -84,14 +84,14 @@ impl Share {
         let fixed = |bytes| (bytes, bytes);
         let borrowing = |reserved: u64, max: u64| (reserved.min(max), max);
         let optional = |max: u64| fixed((total.saturating_sub(3 * SERVER_BYTES) / 64).clamp(1 << 20, max));
+        let history = HISTORY_BYTES.min(total / 16);
+
         match self {
             // Buffers may take twice what is counted, and as much again while they are saved.
             Share::TaskState => fixed((total - SERVER_BYTES.min(total / 2)) / 4),
             Share::Series | Share::Alerts | Share::ScrapeTargets => fixed(total / 8),
             Share::Outbox => fixed((total / 16).clamp(OUTBOX_BYTES_MIN, OUTBOX_BYTES_MAX)),
-            Share::Input => {
-                borrowing(total / 8 - HISTORY_BYTES.min(total / 16), (total / 4).min(INPUT_BYTES_MAX))
-            }
+            Share::Input => borrowing((total / 8) - history, (total / 4).min(INPUT_BYTES_MAX)),
             Share::InfluxResponses => borrowing(total / 32, (total / 8).min(INPUT_BYTES_MAX / 2)),
             Share::Responses | Share::Compilation => borrowing(total / 32, total / 8),
             Share::CompiledTasks => borrowing(total / 32, total / 4),

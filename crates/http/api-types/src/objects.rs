@@ -140,6 +140,10 @@ objects! {
         acknowledged: Option<Acknowledged>,
         /// Another alert inhibits it.
         inhibited: bool,
+        /// Time intervals mute all of its routes.
+        muted: bool as "Option<bool>" omit "std::ops::Not::not",
+        /// It is firing, and no handler or integration of the listed topics gets it.
+        no_receiver: bool as "Option<bool>" omit "std::ops::Not::not",
         /// Deliveries that were not made, with the reasons.
         suppressed: Vec<Suppressed>,
         /// Empty if no task raised the alert, or if the task is unknown.

@@ -128,15 +128,14 @@ impl<'c> MergedAlert<'c> {
             && groups.iter().all(|(_, group)| self.alerting.route_hold(&group.timing, now).is_some())
     }
 
-    /// Whether its routes end at receivers without integrations, and no handler gets it either.
-    pub fn is_routed_to_nobody(&self) -> bool {
+    /// Whether it is firing, its topics have no handlers of their own, and no route leads to an integration.
+    pub fn lacks_receiver(&self) -> bool {
         let has_handler = |topic: &Name| {
             self.alerting.handlers(topic).iter().any(|handler| !matches!(handler.role, Role::Route))
         };
-        let groups = self.groups();
-        !groups.is_empty()
-            && groups.iter().all(|((receiver, _), _)| !has_handler(receiver))
+        self.first().is_firing()
             && self.records.iter().all(|(topic, _)| !has_handler(topic))
+            && self.groups().iter().all(|((receiver, _), _)| !has_handler(receiver))
     }
 
     pub fn lost(&self) -> Vec<&'c LostDelivery> {

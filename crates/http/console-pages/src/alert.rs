@@ -149,7 +149,7 @@ fn facts(detail: &Detail) -> Markup {
                 @let number = |value| chart::number(value, chart.unit());
                 div { dt { "Latest value" } dd { b { (number(value)) } (moment(time)) } }
                 @for threshold in chart.thresholds.iter().filter(|threshold| threshold.level == detail.alert.level) {
-                    div { dt { "Threshold" } dd { b { (number(threshold.value)) } (short(&chart.title, 40)) } }
+                    div { dt { "Threshold" } dd { b { (number(threshold.value)) } "for " (threshold.level.name()) } }
                 }
             }
             div {

@@ -15,7 +15,11 @@ pub const POINT_COUNT: &str = "emitted";
 
 /// The name of what an alert compares, for people.
 pub(crate) fn title(title: &str) -> &str {
-    if title == POINT_COUNT { "points received" } else { title }
+    match title {
+        POINT_COUNT => "points received",
+        "value" => "Values",
+        _ => title,
+    }
 }
 
 /// A small chart without axes: points as an area, errors as bars in front of it. `what` is its accessible label.

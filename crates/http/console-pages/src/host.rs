@@ -2,6 +2,7 @@
 
 use crate::alerts::{Alert, class};
 use crate::history::{Change, table};
+use crate::rule::{self, State};
 use crate::silences::Silence;
 use crate::text::{moment, short, shown, span};
 use crate::url::page;
@@ -54,15 +55,31 @@ fn rules(host: &Host) -> Markup {
     html! {
         @if !host.rules.rules.is_empty() {
             table.stack {
-                thead { tr { th { "Task" } th { "State" } th { span.hidden { "Explanation" } } } }
+                thead { tr { th { "Task" } th { "State" } th { "Value and threshold" } th { span.hidden { "Explanation" } } } }
                 tbody { @for why in &host.rules.rules { tr {
                     th scope="row" { a href=(page(&["tasks", &why.task], &[("q", &host.matcher)])) { (shown(&why.task)) } }
-                    td.wide { (summary(why)) }
+                    td { @if let Some(state) = state(why, &host.alerts) { (rule::state(state, None)) } }
+                    td.wide.meta { (summary(why)) }
                     td { a href=(page(&["why"], &[("task", &why.task), ("q", &host.matcher)])) { "Why" span.hidden { " " (shown(&why.task)) } "?" } }
                 } } }
             }
         }
         @for note in &host.rules.notes { p.meta { (short(note, 600)) } }
+    }
+}
+
+/// `None` if it is unknown.
+fn state(why: &Why, alerts: &[Alert]) -> Option<State> {
+    let own = alerts.iter().filter(|alert| alert.source == why.task);
+    if let Some(level) = own.map(|alert| alert.level).max() {
+        return Some(State::Firing(level));
+    }
+
+    match why.stop.as_deref() {
+        Some("pending") => Some(State::Pending),
+        Some("no-points" | "filtered" | "waiting" | "missing-field" | "error") => Some(State::NoData),
+        Some("unknown") => None,
+        _ => Some(State::Ok),
     }
 }
 

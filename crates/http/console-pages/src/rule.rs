@@ -48,7 +48,7 @@ pub struct Group {
     pub hold: Option<String>,
 }
 
-fn state(state: State, count: Option<usize>) -> Markup {
+pub(crate) fn state(state: State, count: Option<usize>) -> Markup {
     let (class, name) = match state {
         State::Firing(level) => (class(level), level.name()),
         State::Pending => ("level pending".to_owned(), "PENDING"),

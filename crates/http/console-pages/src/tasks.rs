@@ -73,6 +73,12 @@ impl Trend {
         self.errors.iter().sum::<f32>() as u64
     }
 
+    /// Whether it has had no point at all, for at least a minute.
+    fn is_idle(&self) -> bool {
+        self.points.len() as u64 * self.interval >= RATE_SECONDS
+            && self.points.iter().all(|count| *count == 0.0)
+    }
+
     /// Points a second over the last minute, as a string. `None` until an interval is complete. A shorter period would
     /// fall between the writes of a client such as Telegraf.
     pub fn rate(&self) -> Option<String> {
@@ -168,6 +174,7 @@ fn row(task: &Row) -> Markup {
             th scope="row" { a href=(page(&["tasks", &task.id], &[])) { (shown(&task.id)) } }
             td.wide[!task.error.is_empty()] {
                 (state(task.state))
+                @if task.state == State::Runs && task.trend.is_idle() { " " span.badge { "No input" } }
                 @if !task.error.is_empty() { " " span.error[task.state == State::Fails] { (short(&task.error, 240)) } }
             }
             td.counts {
@@ -195,6 +202,13 @@ pub fn state(state: State) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_task_is_idle_after_a_minute_without_points() {
+        let is_idle =
+            |points: &[f32]| Trend { points: points.to_vec(), interval: 30, ..Trend::default() }.is_idle();
+        assert_eq!([is_idle(&[0.0]), is_idle(&[0.0, 0.0]), is_idle(&[1.0, 0.0, 0.0])], [false, true, false]);
+    }
 
     #[test]
     fn rates_are_averaged_over_a_minute() {

@@ -182,7 +182,7 @@ impl<'c> FiringAlerts<'c> {
             ("Silenced", !alert.silences(self.now).is_empty()),
             ("Inhibited", alert.is_inhibited(self.now)),
             ("Muted", alert.is_muted(self.now)),
-            ("No receiver", state.level != Level::Ok && alert.is_routed_to_nobody()),
+            ("No receiver", alert.lacks_receiver()),
         ];
 
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };

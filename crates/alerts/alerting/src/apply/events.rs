@@ -233,8 +233,11 @@ impl Alerting {
 
         // A firing record gets every event of its source, whatever the other topics have.
         let firing = self.topics.with_id(&topic, id).iter().filter(|known| known.is_firing());
-        let replaces_firing = firing.count() > alerts.len();
-        let allocation = if replaces_firing { Allocation::default() } else { publication.allocation };
+        let is_kept = |known: &&Alert| alerts.iter().any(|other| other.source.task == known.source.task);
+        let replaced_level = firing.filter(|known| !is_kept(known)).map(Alert::level).max();
+        let allocation =
+            if replaced_level.is_some() { Allocation::default() } else { publication.allocation };
+        let own_level_before = allocation.unlisted_level.or(replaced_level).unwrap_or(Level::Ok);
 
         let mut step = self.step(&topic, id, event, &alert);
         step.before = allocation.unlisted_level.unwrap_or(step.before);
@@ -264,7 +267,7 @@ impl Alerting {
         }
 
         let Step { before, hold, .. } = step;
-        TopicDecision { topic, level_before: before, hold, handlers: verdicts }
+        TopicDecision { topic, level_before: before, own_level_before, hold, handlers: verdicts }
     }
 
     fn step<'a>(&self, topic: &'a Name, id: &'a Name, event: &'a Event, alert: &Alert) -> Step<'a> {

@@ -27,7 +27,7 @@ impl Alerting {
         topics: &[TopicDecision],
     ) {
         let state = &event.state;
-        // Another task's alert with this ID may have given the topic the level already.
+        // Another task's alert with this ID may have given the topic the level already. Version 4 detects only some cases.
         let own_change = |topic: &Name| {
             let alert = self.topics.alert(topic, &state.id, &event.task)?;
             let has_begun = (alert.phase.since, alert.phase.event_time) == (self.clock, state.time);
@@ -35,7 +35,9 @@ impl Alerting {
         };
 
         let before = |topic: &TopicDecision| {
-            if topic.level_before == state.level
+            if self.has_version_5 {
+                topic.own_level_before
+            } else if topic.level_before == state.level
                 && let Some(level) = own_change(&topic.topic)
                 && self.topics.with_id(&topic.topic, &state.id).len() > 1
             {

@@ -227,9 +227,18 @@ impl Alerting {
     pub(super) fn note_failing(&mut self, key: &GroupKey, error: &str, at: Time) {
         let Some(to) = self.recipient(key) else { return };
         let firing = self.firing_in_group(key).filter_map(|(topic, alert)| self.change_of(topic, alert));
-        for number in firing.collect::<Vec<_>>() {
+        for number in firing.chain(self.undelivered_recoveries(key)).collect::<Vec<_>>() {
             self.history.note(number, at, Fact::Failed(to.clone(), clipped(error)));
         }
+    }
+
+    /// The changes that have resolved alerts which a routed group's receiver still has as firing.
+    fn undelivered_recoveries(&self, key: &GroupKey) -> impl Iterator<Item = u64> {
+        let listed = self.log.get(key).listing.iter().flat_map(|listing| &listing.alerts);
+        let latest = listed.filter_map(|(_, ListedAlert { key, .. })| {
+            self.history.find(&key.id, &key.topic, |change| change.task == key.task)
+        });
+        latest.filter(|number| self.history.get(*number).is_some_and(|change| change.level == Level::Ok))
     }
 
     pub(super) fn note_holds(&mut self, changes: &[HoldChange]) {

@@ -61,6 +61,24 @@ fn a_group_notification_is_noted_for_each_alert_and_counted_once_for_their_rule(
 }
 
 #[test]
+fn tasks_that_share_an_id_have_their_own_changes() {
+    let mut story = Story::routed(json!({}));
+    let reports = [("one", Critical), ("two", Warning), ("one", Critical), ("one", Ok), ("two", Ok)];
+    for (second, (task, level)) in (1..).zip(reports) {
+        story.until(second).report("a", level, |event| event.task = task.into());
+    }
+
+    let changes = story.member.catalog.history().of_alert("a");
+    let changes: Vec<_> =
+        changes.map(|(_, change)| (&*change.task, change.previous_level, change.level)).collect();
+    assert_eq!(
+        changes,
+        [("one", Ok, Critical), ("two", Ok, Warning), ("one", Critical, Ok), ("two", Warning, Ok)]
+    );
+    assert_eq!(story.counts().firings, 2);
+}
+
+#[test]
 fn an_alert_that_nobody_got_counts_no_notification() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(10).level("a", Ok).until(100);

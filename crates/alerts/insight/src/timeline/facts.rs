@@ -13,7 +13,9 @@ pub(crate) struct Finding<'a> {
     /// `None` if the time is unknown.
     pub at: Option<Time>,
     /// Set if it has kept the change from a receiver.
-    pub stop: Option<Stop>,
+    stop: Option<Stop>,
+    /// When the change was delivered despite the stop.
+    arrived: Option<Time>,
     pub receiver: Option<String>,
     pub text: String,
     pub note: Option<&'a Note>,
@@ -32,7 +34,13 @@ struct NotedChange<'a> {
 
 impl Finding<'_> {
     fn new(kind: EntryKind, stop: Option<Stop>, text: impl Into<String>) -> Self {
-        Finding { kind, at: None, stop, receiver: None, text: text.into(), note: None }
+        Finding { kind, at: None, stop, arrived: None, receiver: None, text: text.into(), note: None }
+    }
+
+    /// What kept the change from a receiver at a time, unless it had arrived by then or before this happened.
+    pub fn stop_at(&self, time: Time) -> Option<Stop> {
+        let time = self.at.map_or(time, |at| at.max(time));
+        self.stop.filter(|_| self.arrived.is_none_or(|arrived| arrived > time))
     }
 
     /// `text` gets the receiver's name.
@@ -184,18 +192,14 @@ impl<'a> NotedChange<'a> {
                 format!("{name} gets no recoveries.")
             }),
             Fact::Failed(to, error) => {
-                let has_arrived = self.notes.facts().any(|fact| *fact == Fact::Delivered(to.clone()));
-                let stop = (!has_arrived).then_some(Stop::Refused);
-                Finding::of_receiver(EntryKind::Failed, stop, name(to), |name| {
+                Finding::of_receiver(EntryKind::Failed, Some(Stop::Refused), name(to), |name| {
                     format!("The delivery to {name} failed: {error}")
                 })
             }
             Fact::Dropped(to, error) => dropped(name(to), error),
             Fact::Hold(topic, Some(reason)) => {
                 let (stop, text) = describe_hold(topic, reason);
-                let has_arrived =
-                    self.notes.iter().any(|other| other.at <= note.at && is_delivery_to(&other.fact, topic));
-                Finding::new(EntryKind::Held, (!has_arrived).then_some(stop), text)
+                Finding::new(EntryKind::Held, Some(stop), text)
             }
             Fact::Hold(_, None) => Finding::new(EntryKind::Released, None, "The hold ended."),
             Fact::Acknowledged { author, comment } => {
@@ -207,7 +211,7 @@ impl<'a> NotedChange<'a> {
                 Finding::new(EntryKind::Unacknowledged, None, "The acknowledgement was withdrawn.")
             }
             Fact::Merged => {
-                let text = "An isolated member had the alert too. Its notifications are not listed.";
+                let text = "An isolated member, whose notifications are not listed, rejoined with the alert.";
                 Finding::new(EntryKind::Unknown, None, text)
             }
             Fact::Routed { .. } | Fact::Escalated | Fact::Ended(_) => return None,
@@ -215,7 +219,36 @@ impl<'a> NotedChange<'a> {
 
         // Not every attempt is reported, so their number would mislead.
         let is_counted = matches!(note.fact, Fact::Delivered(_) | Fact::Withheld(_) | Fact::Summarized(_));
-        Some(Finding { at: Some(note.at), note: is_counted.then_some(note), ..finding })
+        let arrived = self.arrival_despite(&note.fact);
+        Some(Finding { at: Some(note.at), arrived, note: is_counted.then_some(note), ..finding })
+    }
+
+    /// The time of the first delivery that a fact could have prevented.
+    fn arrival_despite(&self, obstacle: &Fact) -> Option<Time> {
+        let is_concerned = |to: &Recipient| match obstacle {
+            Fact::Hold(topic, _) => to.0 == *topic,
+            Fact::Routed { .. } => true,
+            _ => obstacle.recipient() == Some(to),
+        };
+        let is_arrival = |note: &&Note| matches!(&note.fact, Fact::Delivered(to) if is_concerned(to));
+        self.notes.iter().find(is_arrival).map(|note| note.at)
+    }
+
+    fn is_acknowledged(&self) -> bool {
+        let mut facts = self.notes.facts();
+        let last = facts.rfind(|fact| matches!(fact, Fact::Acknowledged { .. } | Fact::Unacknowledged));
+        matches!(last, Some(Fact::Acknowledged { .. }))
+    }
+
+    /// Whether it has gone to a receiver to which no route led at first.
+    fn was_rerouted(&self) -> bool {
+        let had_route = |name: &str| {
+            self.notes
+                .facts()
+                .any(|fact| matches!(fact, Fact::Routed { receiver, .. } if **receiver == *name))
+        };
+        let recipients = self.notes.facts().filter_map(Fact::recipient);
+        recipients.filter_map(|(topic, _)| ReceiverKind::of(topic).routed_name()).any(|name| !had_route(name))
     }
 
     fn has_route(&self) -> bool {
@@ -266,10 +299,7 @@ impl<'a> NotedChange<'a> {
 
     fn missing_routed(&self, receiver: &Name, wait: i64, interval: i64) -> Option<Finding<'a>> {
         let topic = receiver_topic(receiver);
-        let is_explained = self.notes.facts().any(|fact| {
-            let is_of_receiver = fact.recipient().is_some_and(|(other, _)| *other == topic);
-            is_of_receiver || matches!(fact, Fact::Acknowledged { .. })
-        });
+        let is_explained = self.notes.facts().filter_map(Fact::recipient).any(|(other, _)| *other == topic);
         if is_explained || self.notes.hold(&topic).is_some() {
             return None;
         }
@@ -277,7 +307,17 @@ impl<'a> NotedChange<'a> {
         let finding =
             |kind, stop, text: String| Some(Finding::of_receiver(kind, stop, receiver.to_string(), |_| text));
         if self.is_still_open_at(&topic) {
-            let text = format!("{receiver} had not got the last recovery, so its incident stayed open.");
+            let text =
+                format!("{receiver} needed no notification, because it still had the alert as firing.");
+            return finding(EntryKind::NotSent, None, text);
+        }
+
+        if self.is_acknowledged() {
+            let text = format!("{receiver} did not get it, because it was acknowledged first.");
+            return finding(EntryKind::NotSent, Some(Stop::Held), text);
+        }
+        if self.was_rerouted() {
+            let text = format!("{receiver} did not get it before the routing tree was changed.");
             return finding(EntryKind::NotSent, None, text);
         }
 

@@ -25,6 +25,17 @@ pub(super) fn was_pending_after(case: &Case<'_>, group: &GroupSummary, fired: Ti
     starts.any(|start| start > fired || fired > case.at)
 }
 
+/// The stop for a group that has a level now, although no topic has its alert.
+pub(super) fn flapping(case: &Case<'_>, group: &GroupSummary) -> Option<Step> {
+    let level = group.readings.level;
+    let detects = case.task.graph.nodes[group.node].downcast::<Alert>()?.detects_flapping();
+    (detects && case.is_now && level != Level::Ok).then(|| {
+        let text =
+            format!("It is {}, but .flapping() holds its events until the level settles.", level.name());
+        step(Stage::Condition, Some(Stop::Held), text)
+    })
+}
+
 /// The condition of an alert node's mildest level. Templates disable a level with `FALSE`.
 pub(super) fn of_node(node: &GraphNode) -> String {
     let conditions = Level::ALL.iter().filter_map(|level| node.definition.condition(*level));

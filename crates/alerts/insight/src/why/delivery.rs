@@ -10,6 +10,7 @@ use alerting::{Alert, Alerting, Hold};
 use api_types::{Stage, Step, Stop};
 use engine::summaries::period;
 use model::{Level, TagSet, Time};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 pub(super) struct Records<'a> {
@@ -138,6 +139,19 @@ impl<'a> Records<'a> {
         Some(self.of_change(*number, change))
     }
 
+    /// The change that first gave the occurrence of a firing its worst level. A level on the way down says little.
+    pub fn worst_of_occurrence(&self, firing: Firing<'a>) -> Firing<'a> {
+        let Firing::Past(number, change) = firing else { return firing };
+        let history = &self.alerting.history;
+        let is_firing = |(_, change): &(u64, &Change)| change.level != Level::Ok;
+        let others =
+            history.before(number).take_while(is_firing).chain(history.after(number).take_while(is_firing));
+
+        let rank = |(number, change): &(u64, &Change)| (change.level, Reverse(*number));
+        let (number, change) = others.chain([(number, change)]).max_by_key(rank).unwrap_or((number, change));
+        self.of_change(number, change)
+    }
+
     /// The receivers' logs know more than the history, unless the alert was held at first.
     fn of_change(&self, number: u64, change: &'a Change) -> Firing<'a> {
         let is_current =
@@ -175,14 +189,15 @@ impl<'a> Records<'a> {
     fn past_steps(&self, number: u64, change: &Change) -> Vec<Step> {
         let mut steps = Vec::new();
         for finding in facts::findings(self.alerting, number, change, self.now) {
-            let step = match finding.at.filter(|_| finding.stop.is_none()) {
+            let stop = finding.stop_at(self.case.at);
+            let step = match finding.at.filter(|_| stop.is_none()) {
                 Some(at) => {
                     timed_step(Stage::Delivery, None, at, |time| match finding.text.strip_suffix('.') {
                         Some(sentence) => format!("{sentence} at {time}."),
                         None => format!("{} ({time})", finding.text),
                     })
                 }
-                None => step(Stage::Delivery, finding.stop, finding.text),
+                None => step(Stage::Delivery, stop, finding.text),
             };
             push_unique(&mut steps, step);
         }
@@ -201,13 +216,15 @@ impl<'a> Records<'a> {
 
     fn current_steps(&self, alert: &Alert) -> Vec<Step> {
         let explained = self.alerting.explain(&alert.state.id, self.now);
-        let own = explained
-            .iter()
-            .filter(|topic| topic.alert.source.task == alert.source.task && topic.alert.is_firing());
+        let own = || {
+            explained
+                .iter()
+                .filter(|topic| topic.alert.source.task == alert.source.task && topic.alert.is_firing())
+        };
         let mut steps = Vec::<Step>::new();
         let mut has_receiver = false;
 
-        for topic in own {
+        for topic in own() {
             let receivers = topic
                 .receivers
                 .iter()
@@ -230,15 +247,15 @@ impl<'a> Records<'a> {
             steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), self.no_receiver(alert)));
         }
 
-        let silence = explained.iter().find_map(|topic| match &topic.hold {
-            Some(Hold::Silenced(id)) if topic.alert.source.task == alert.source.task => Some(id),
-            _ => None,
+        let hold = own().find_map(|topic| {
+            let mut holds =
+                topic.hold.iter().chain(topic.receivers.iter().flat_map(|receiver| &receiver.hold));
+            Some((topic, holds.find(|hold| !matches!(hold, Hold::Acknowledged))?))
         });
-
         if steps.iter().all(|step| step.stop.is_none())
-            && let Some(id) = silence
+            && let Some((topic, hold)) = hold
         {
-            steps.push(Step { stop: None, ..self.silenced(id, "Further notifications are held") });
+            steps.push(Step { stop: None, ..self.held(topic, hold, "Further notifications are held") });
         }
 
         if let Some(ack) = &alert.ack {
@@ -305,8 +322,10 @@ impl<'a> Records<'a> {
                     format!("The trial withheld it from {name}."),
                 );
             }
+
+            let later = pending_error(receiver).map(|error| format!(" A later delivery is failing: {error}"));
             return timed_step(Stage::Delivery, None, sent.at, |time| {
-                format!("It was delivered to {name} at {time}.")
+                format!("It was delivered to {name} at {time}.{}", later.unwrap_or_default())
             });
         }
 
@@ -329,7 +348,7 @@ impl<'a> Records<'a> {
         }
 
         if let Some(hold) = receiver.hold.as_ref().or(topic.hold.as_ref()) {
-            return self.held(topic, hold);
+            return self.held(topic, hold, "It is held");
         }
 
         // An escalation is meant to wait.
@@ -349,16 +368,16 @@ impl<'a> Records<'a> {
         }
     }
 
-    fn held(&self, topic: &AlertExplanation<'_>, hold: &Hold) -> Step {
+    fn held(&self, topic: &AlertExplanation<'_>, hold: &Hold, what: &str) -> Step {
         if let Hold::Silenced(id) = hold {
-            return self.silenced(id, "It is held");
+            return self.silenced(id, what);
         }
 
         let source = match self.alerting.inhibiting_rule(topic.topic, topic.alert, self.now) {
             Some((rule_hold, source)) if rule_hold == *hold => format!(": {}", source.id),
             _ => String::new(),
         };
-        step(Stage::Delivery, Some(Stop::Held), format!("It is held, because {}{source}.", names::hold(hold)))
+        step(Stage::Delivery, Some(Stop::Held), format!("{what}, because {}{source}.", names::hold(hold)))
     }
 
     /// For handlers that keep no record of what they have sent.

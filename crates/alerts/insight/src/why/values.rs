@@ -1,10 +1,10 @@
 //! States a group's latest value and its thresholds, and where those come from.
 
-use super::{Case, step};
+use super::{Case, step, timed_step};
 use crate::thresholds::LoadedThreshold;
 use api_types::{Stage, Step};
 use catalog::Catalog;
-use engine::summaries::GroupSummary;
+use engine::summaries::{GroupSummary, is_silent, last_point};
 use model::Level;
 use serde_json::Value;
 
@@ -17,8 +17,12 @@ pub(super) fn number(case: &Case<'_>, title: &str, value: f32) -> String {
 pub(super) fn latest(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary) -> Option<Step> {
     let title = case.task.graph.nodes[group.node].definition.traced()?;
     let value = group.readings.latest.filter(|value| !case.task.graph.is_never(&title, *value))?;
-    let name = if title == "value" { String::new() } else { format!(" of {title}") };
-    let mut text = format!("The latest value{name} is {}.", number(case, &title, value));
+    let name = match &*title {
+        "value" => title.clone(),
+        "emitted" => "count of points".to_owned(),
+        _ => format!("value of {title}"),
+    };
+    let mut text = format!("The latest {name} is {}.", number(case, &title, value));
 
     // Each threshold with its level, and with its source.
     let mut thresholds = Vec::new();
@@ -32,7 +36,15 @@ pub(super) fn latest(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary) -
         let shown: Vec<&str> = alike.iter().map(|(shown, _)| shown.as_str()).collect();
         text += &format!(" The threshold is {}, {}.", shown.join(" and "), alike[0].1);
     }
-    Some(step(Stage::Condition, None, text))
+
+    let activity = &group.readings.activity;
+    let is_stale = case.is_now && is_silent(activity, case.at, case.task.alert_lookback().1);
+    Some(match last_point(activity, case.at).filter(|_| is_stale) {
+        Some(last) => timed_step(Stage::Condition, None, last, |time| {
+            format!("{text} No point has reached the alert since {time}.")
+        }),
+        None => step(Stage::Condition, None, text),
+    })
 }
 
 fn source(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary, level: Level, threshold: f32) -> String {

@@ -214,6 +214,7 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
         expect(&members, cause, Some(last_night)).await;
     }
     expect(&members, ("cpu", "low", Some("no-points"), "have arrived since 2"), None).await;
+    expect(&members, ("cpu", "high", None, "No point has reached the alert since 2"), None).await;
     expect(&members, ("cpu", "low", Some("unknown"), "records begin at"), Some(now - 7200 * SECOND)).await;
     join_all(members.into_iter().map(Member::stop)).await;
 }

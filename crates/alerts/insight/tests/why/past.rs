@@ -1,9 +1,11 @@
 //! What `why` and the timeline say of resolved alerts, of thresholds, and of the hosts that a question means.
 
 use super::{SECOND, expect};
+use alerting::record::SelectedAlert;
+use model::Level;
 use serde_json::json;
 use test_engine::Member;
-use test_engine::receivers::handler;
+use test_engine::receivers::{handler, silence};
 use test_support::http::{Response, Server};
 use test_support::until_async;
 
@@ -69,6 +71,135 @@ async fn resolved_alerts_say_who_was_notified_and_why_nobody_was() {
     ] {
         expect(&members, cause, None).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_obstacle_is_a_stop_only_if_the_alert_never_passed_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|_| Response::status(200));
+    let member = Member::open_with(dir.path(), |_| ()).await;
+    let tree = |routes: serde_json::Value| {
+        let receivers =
+            ["ops", "slow"].map(|name| json!({"name": name, "webhook_configs": [{"url": receiver.url()}]}));
+        json!({
+            "route": {"receiver": "ops", "group_by": ["host"], "group_wait": "0s", "group_interval": "1s", "routes": routes},
+            "receivers": [receivers[0], receivers[1], {"name": "nobody"}],
+        })
+    };
+    let slow =
+        |hosts: &str| json!({"matchers": [format!("host=~{hosts}")], "receiver": "slow", "group_wait": "1h"});
+    let routes =
+        json!([slow("rerouted|acknowledged"), {"matchers": ["host=repaired"], "receiver": "nobody"}]);
+    member.engine.set_routes(tree(routes), false).await.expect("a valid tree");
+    member.engine.define_handler("cpu", handler("tree", "route", json!({}))).await.expect("a valid handler");
+    member.engine.put_silence(silence("released"), None).await.expect("a valid silence");
+    member.define("cpu", RULE).await;
+
+    let first_entries = [
+        ("rerouted", "waiting"),
+        ("acknowledged", "waiting"),
+        ("repaired", "not-sent"),
+        ("released", "held"),
+    ];
+    for (host, kind) in first_entries {
+        write(&member, &format!("host={host}"), &[(2, 99)]).await;
+        expect_timeline(&member, host, &["fired", kind]).await;
+    }
+
+    let alert =
+        SelectedAlert { topic: "cpu".into(), id: "acknowledged".into(), task: None, level: Level::Critical };
+    member.engine.acknowledge(vec![alert], "ann".into(), String::new(), None).await.expect("a firing alert");
+    member.engine.set_routes(tree(json!([slow("acknowledged")])), false).await.expect("a valid tree");
+    member.engine.end_silence("released", None).await.expect("an active silence");
+
+    let members = [member];
+    for host in ["rerouted", "repaired", "released"] {
+        expect(&members, ("cpu", host, None, "delivered to ops"), None).await;
+    }
+    for (host, _) in first_entries {
+        write(&members[0], &format!("host={host}"), &[(0, 5)]).await;
+    }
+    for cause in [
+        ("cpu", "rerouted", None, "slow did not get it before the routing tree was changed"),
+        ("cpu", "repaired", None, "nobody, which has no integrations"),
+        ("cpu", "released", None, "It was held by the silence released"),
+        ("cpu", "acknowledged", Some("held"), "slow did not get it, because it was acknowledged first"),
+    ] {
+        expect(&members, (cause.0, cause.1, cause.2, "and was resolved after"), None).await;
+        expect(&members, cause, None).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_occurrence_is_explained_by_its_worst_level_even_without_a_summary() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|_| Response::status(200));
+    let members = [Member::open_with(dir.path(), |_| ()).await];
+    let member = &members[0];
+    let mut pager = handler("pager", "post", json!({"url": receiver.url()}));
+    pager.matching = "level() == CRITICAL".into();
+    member.engine.define_handler("cpu", pager).await.expect("a valid handler");
+    member.define("cpu", &format!("{RULE}.warn(lambda: \"usage_user\" > 70)")).await;
+
+    write(member, "host=db1", &[(20, 99), (10, 80), (0, 5)]).await;
+    expect(&members, ("cpu", "db1", None, "and was resolved after 20s"), None).await;
+    expect(&members, ("cpu", "db1", None, "delivered to pager"), None).await;
+
+    member.engine.reload_task("cpu", true).await.expect("it starts");
+    expect(&members, ("cpu", "db1", Some("unknown"), "delivered to pager"), None).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failures_and_holds_after_the_first_delivery_are_named() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|request| {
+        Response::status(if request.text().contains("resolved") { 503 } else { 200 })
+    });
+    let members = [Member::open_with(dir.path(), |_| ()).await];
+    let member = &members[0];
+    let tree = json!({
+        "route": {"receiver": "ops", "group_by": ["host"], "group_wait": "0s", "group_interval": "1s"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}],
+        "inhibit_rules": [{"source_matchers": ["host=router"], "target_matchers": ["host=db1"]}],
+    });
+    member.engine.set_routes(tree, false).await.expect("a valid tree");
+    member.engine.define_handler("cpu", handler("tree", "route", json!({}))).await.expect("a valid handler");
+    member.define("cpu", RULE).await;
+
+    write(member, "host=db1", &[(2, 99)]).await;
+    expect_timeline(member, "db1", &["fired", "delivered"]).await;
+    write(member, "host=router", &[(2, 99)]).await;
+    expect(&members, ("cpu", "db1", None, "Further notifications are held, because"), None).await;
+
+    expect_timeline(member, "router", &["fired", "delivered"]).await;
+    write(member, "host=router", &[(0, 5)]).await;
+    expect_timeline(member, "router", &["fired", "delivered", "resolved", "failed"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn flapping_is_named_while_it_holds_an_alert() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open_with(dir.path(), |_| ()).await;
+    member.define("cpu", &format!("{RULE}.flapping(0.25, 0.5).history(6)")).await;
+
+    let values: Vec<_> = (0..=12).rev().map(|age| (age, if age % 2 == 0 { 99 } else { 5 })).collect();
+    write(&member, "host=db1", &values).await;
+    expect(&[member], ("cpu", "db1", Some("held"), "It is CRITICAL, but .flapping() holds"), None).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_notifications_of_a_trial_are_withheld() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|_| Response::status(200));
+    let member = Member::open_with(dir.path(), |options| options.trial = true).await;
+    member.define("cpu", RULE).await;
+    let pager = handler("pager", "post", json!({"url": receiver.url()}));
+    member.engine.define_handler("cpu", pager).await.expect("a valid handler");
+
+    write(&member, "host=db1", &[(0, 99)]).await;
+    expect_timeline(&member, "db1", &["fired", "withheld"]).await;
+    expect(&[member], ("cpu", "db1", Some("trial"), "The trial withheld it from pager"), None).await;
+    assert!(receiver.requests().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

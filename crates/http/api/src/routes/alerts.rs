@@ -48,6 +48,8 @@ struct AlertView {
     silences: Vec<Name>,
     acknowledged: Option<Acknowledged>,
     inhibited: bool,
+    muted: bool,
+    no_receiver: bool,
     suppressed: Vec<Suppressed>,
 }
 
@@ -139,6 +141,8 @@ fn show(catalog: &Catalog, alert: &MergedAlert<'_>, now: Time) -> AlertView {
             time: rfc3339(ack.time),
         }),
         inhibited: alert.is_inhibited(now),
+        muted: alert.is_muted(now),
+        no_receiver: alert.lacks_receiver(),
         suppressed: suppressed.collect(),
     }
 }
@@ -163,6 +167,8 @@ impl AlertView {
             silences: strings(self.silences),
             acknowledged: self.acknowledged,
             inhibited: self.inhibited,
+            muted: self.muted,
+            no_receiver: self.no_receiver,
             suppressed: self.suppressed,
             task: self.task.to_string(),
         }

@@ -9,6 +9,7 @@ use console_pages::url::Query;
 use serde_json::{Map, Value, json};
 
 const SMTP_PORT: i64 = 25;
+const SUBMISSION_PORTS: [i64; 2] = [465, 587];
 
 /// Each with its title.
 pub fn kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -71,7 +72,7 @@ fn email(given: &Map<String, Value>) -> Value {
     let recipients: Vec<String> = given["to"].as_array().into_iter().flatten().map(plain).collect();
 
     // A local relay often has no certificate.
-    let is_relay = port == SMTP_PORT && !given.contains_key("password");
+    let is_relay = !SUBMISSION_PORTS.contains(&port) && !given.contains_key("password");
     let mut settings = json!({
         "smarthost": format!("{}:{port}", plain(&given["host"])),
         "from": given["from"],

@@ -200,6 +200,10 @@ impl Alert {
         self.delays.pending
     }
 
+    pub fn detects_flapping(&self) -> bool {
+        self.flapping.is_some()
+    }
+
     /// Enables [`Self::delaying_gaps`]. Call it before the task is built, and only for a task with one shard.
     pub fn record_gaps(&self) {
         self.gaps.get_or_init(Arc::default);

@@ -188,7 +188,13 @@ pub(crate) fn refusal(handler: &Handler, event: &Event, previous_level: Level, n
 impl From<Decision> for alerting::Decision {
     fn from(Decision { identity, reason, topics, .. }: Decision) -> alerting::Decision {
         let topics = topics.into_iter().map(|TopicDecision { topic, level_before, offer, .. }| {
-            alerting::TopicDecision { topic, level_before, hold: None, handlers: offer.handlers }
+            alerting::TopicDecision {
+                topic,
+                level_before,
+                own_level_before: level_before,
+                hold: None,
+                handlers: offer.handlers,
+            }
         });
         alerting::Decision { identity, reason, topics: topics.collect() }
     }
