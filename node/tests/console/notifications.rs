@@ -88,8 +88,8 @@ async fn receivers_routes_and_tables_are_used_with_their_forms() -> Result {
 
     browser.open("/console/receivers").await?;
     browser.click("main button", "Add handler").await?;
-    browser.click(".kinds a", "post").await?;
-    browser.sees("h1", "New post handler").await;
+    browser.click(".kinds a", "Webhook").await?;
+    browser.sees("h1", "New Webhook handler").await;
     browser.type_in("[name=topic]", "disk").await?;
     browser.type_in("[name=id]", "hook").await?;
     browser.type_in("[name=option-url]", &format!("{}\n", receiver.url())).await?;

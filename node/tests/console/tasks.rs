@@ -132,7 +132,7 @@ async fn a_task_is_watched_and_changed() -> Result {
     browser.open("/console/start").await?;
     browser.click("th a", "cpu").await?;
     browser.click(".rules a", "above a threshold for some time").await?;
-    browser.sees(".variable label", "warn").await;
+    browser.sees(".variable label", "Warning at").await;
     for (name, value) in
         [("value", "usage"), ("warn", "90"), ("crit", "97"), ("pending", "\u{e003}\u{e003}5s")]
     {
@@ -140,7 +140,7 @@ async fn a_task_is_watched_and_changed() -> Result {
         input.send_keys(format!("\u{e010}{value}")).await?;
     }
     browser.click("button", "Preview the rule").await?;
-    browser.sees("#tried figcaption", "value").await;
+    browser.sees("#tried figcaption", "Values").await;
     browser.sees("#tried th", "web4").await;
     browser.sees("#tried figure", "critical 97").await.scroll_into_view().await?;
     browser.picture("builder").await?;
