@@ -77,8 +77,8 @@ fn state(why: &Why, alerts: &[Alert]) -> Option<State> {
 
     match why.stop.as_deref() {
         Some("pending") => Some(State::Pending),
-        Some("no-points" | "filtered" | "waiting" | "missing-field" | "error") => Some(State::NoData),
-        Some("unknown") => None,
+        Some("no-points" | "filtered" | "missing-field" | "error") => Some(State::NoData),
+        Some("waiting" | "unknown") => None,
         _ => Some(State::Ok),
     }
 }

@@ -7,7 +7,7 @@ use alert_types::{Change, LostDelivery, ReceiverKind, Role};
 use alerting::explain::{AlertExplanation, ReceiverExplanation};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};
-use api_types::{Stage, Step, Stop};
+use api_types::{EntryKind, Stage, Step, Stop};
 use engine::summaries::period;
 use model::{Level, TagSet, Time};
 use std::cmp::Reverse;
@@ -190,7 +190,8 @@ impl<'a> Records<'a> {
         let mut steps = Vec::new();
         for finding in facts::findings(self.alerting, number, change, self.now) {
             let stop = finding.stop_at(self.case.at);
-            let step = match finding.at.filter(|_| stop.is_none()) {
+            let has_happened = stop.is_none() && !matches!(finding.kind, EntryKind::NotSent);
+            let step = match finding.at.filter(|_| has_happened) {
                 Some(at) => {
                     timed_step(Stage::Delivery, None, at, |time| match finding.text.strip_suffix('.') {
                         Some(sentence) => format!("{sentence} at {time}."),
