@@ -144,7 +144,7 @@ fn points() -> String {
 
 fn influxdb() -> Server {
     Server::start(|request| {
-        let asked = request.target().to_owned() + &request.text();
+        let asked = request.target().to_owned() + request.text();
         let values = [json!([jiff::Timestamp::now().to_string(), 95.0])];
         let series =
             json!({"name": "m", "tags": {"host": "high"}, "columns": ["time", "v"], "values": values});
