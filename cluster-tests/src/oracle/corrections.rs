@@ -9,12 +9,15 @@ const CORRECTION_DELAY: Duration = Duration::from_secs(35);
 /// A notification that was pending at a crash arrives within this time, from the member that takes over.
 const TAKEOVER_MAX: Duration = Duration::from_secs(20);
 
+/// A delivery this close to a fault may be known only to its sender.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(2);
+
 /// Leaves out the deliveries that are such corrections. An event that takes the place of a correction gets the
 /// `previousLevel` that it would have had after it.
 pub fn without_corrections(deliveries: Vec<Delivery>, crashes: &[Instant]) -> Vec<Delivery> {
     let mut kept = Vec::new();
     for (index, delivery) in deliveries.iter().enumerate() {
-        let divergence = Divergence::before(delivery, &deliveries[..index]);
+        let divergence = Divergence::before(delivery, &deliveries[..index], crashes);
         let corrects_divergence = divergence.is_some_and(|sides| is_resent(delivery, sides.ahead));
         if corrects_divergence || is_correction(delivery, &kept, crashes) {
             continue;
@@ -40,18 +43,24 @@ struct Divergence<'d> {
 
 impl<'d> Divergence<'d> {
     /// The divergence of an alert, if `delivery` is the cluster's first notification after it, or a retry of that one.
-    fn before(delivery: &Delivery, earlier: &'d [Delivery]) -> Option<Self> {
+    fn before(delivery: &Delivery, earlier: &'d [Delivery], crashes: &[Instant]) -> Option<Self> {
         if delivery.is_provisional {
             return None;
         }
 
+        // A member takes what it was delivering at the fault into its isolation.
+        let was_in_flight = |previous: &Delivery| {
+            crashes
+                .iter()
+                .any(|crash| previous.arrived.max(*crash) - previous.arrived.min(*crash) <= IN_FLIGHT_MAX)
+        };
         let in_isolation: Vec<&Delivery> = earlier
             .iter()
             .rev()
             .filter(|previous| is_same_alert(previous, delivery) && previous.key != delivery.key)
-            .take_while(|previous| previous.is_provisional)
+            .take_while(|previous| previous.is_provisional || was_in_flight(previous))
             .collect();
-        let ahead = *in_isolation.first()?;
+        let ahead = *in_isolation.first().filter(|ahead| ahead.is_provisional)?;
         let member = ahead.from?;
         let behind =
             *in_isolation.iter().find(|previous| previous.from.is_some_and(|from| from != member))?;
@@ -216,6 +225,18 @@ mod tests {
 
             let kept = without_corrections(all, &[]);
             assert_eq!(kept.last().unwrap().event["previousLevel"], compared, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_delivery_at_the_fault_counts_for_the_member_that_is_behind() {
+        let mut all = history("C@1 C@0 O@0 W");
+        all[0].is_provisional = false;
+        all[3].event["previousLevel"] = json!("C");
+
+        let sent = all[0].arrived;
+        for (crash, compared) in [(sent, "O"), (sent + 2 * IN_FLIGHT_MAX, "C")] {
+            assert_eq!(without_corrections(all.clone(), &[crash])[3].event["previousLevel"], compared);
         }
     }
 
