@@ -1,4 +1,4 @@
-//! Who is notified after the setup: a routing tree, which gets the library's alerts and the server's own.
+//! Creates the setup's routing tree, and routes the library's alerts and the built-in alerts to it.
 
 use crate::form::Submission;
 use crate::receivers::quick;
