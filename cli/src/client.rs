@@ -22,7 +22,7 @@ use gofmt::flags::{Flag, Kind, ParsedFlags};
 pub use address::split as split_urls;
 pub use cause::Cause;
 pub use routes::{
-    FLUX_PAGE, FLUX_TASKS, routes_path, silence_path, table_path, task_path, template_path,
+    FLUX_PAGE, FLUX_TASKS, routes_path, rule_file_path, silence_path, table_path, task_path, template_path,
     topic_handler_path, topic_handlers_path, topic_path,
 };
 

@@ -23,6 +23,7 @@ mod replay;
 mod replay_live;
 mod resolve;
 mod routes;
+mod rules;
 mod run;
 mod service_tests;
 mod show;
@@ -59,6 +60,7 @@ pub const COMMANDS: &[Command] = &[
     define_topic_handler::DEFINE_TOPIC_HANDLER,
     library::LIBRARY,
     routes::ROUTES,
+    rules::RULES,
     table::TABLE,
     apply::APPLY,
     apply::DIFF,

@@ -3,6 +3,7 @@
 
 pub mod files;
 pub mod flux;
+pub mod rules;
 pub mod server;
 pub mod silence;
 
@@ -65,6 +66,7 @@ impl Definition {
                 let rows = offline::rows::read(Path::new(&file.path), &file.text, warnings)?;
                 (file.stem.clone(), Map::from_iter([("rows".to_owned(), rows.into())]))
             }
+            (Kind::Rules, _) => (file.stem.clone(), rules::read(&file.text, warnings)?),
             (Kind::Silence, _) => (
                 file.stem.clone(),
                 silence::of_file(&file.stem, config::silence_file::read(&file.text, warnings)?)?,
@@ -92,7 +94,7 @@ impl Definition {
     /// Empty members of the request count as missing.
     fn new(kind: Kind, id: String, path: String, mut request: Map<String, Value>) -> Definition {
         request.retain(|_, value| {
-            matches!(kind, Kind::Routes | Kind::Table)
+            matches!(kind, Kind::Routes | Kind::Table | Kind::Rules)
                 || ![json!(null), json!(""), json!([]), json!({})].contains(value)
         });
         let shown = (kind == Kind::Handler).then(|| Box::new(request.clone().into()));
@@ -223,6 +225,7 @@ fn text(kind: Kind, request: &Map<String, Value>) -> String {
         Kind::Handler => yaml(&HANDLER_KEYS, request),
         Kind::Routes => write_yaml(&secrets::hidden(&Value::Object(request.clone()))),
         Kind::Table => write_yaml(request.get("rows").unwrap_or(&json!({}))),
+        Kind::Rules => rules::text_of_request(request),
         Kind::Silence => yaml(&config::silence_file::KEYS, request),
         Kind::Flux => {
             let script = request.get("flux").and_then(Value::as_str).unwrap_or_default();

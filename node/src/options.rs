@@ -3,6 +3,7 @@
 use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
+use engine::prometheus;
 use engine::{ClusterOptions, ConfiguredServices, IsolationOptions, Scalers, ServiceFactory};
 use files::SettingError;
 use handler::{Endpoint, Services};
@@ -61,6 +62,7 @@ pub fn engine(
     options.incoming_memory = MemoryBudget::of(&options.memory, Share::Input, scraped_bytes_max(config));
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);
+    options.stores = stores(config).map_err(|error| error.to_string())?;
     options.cluster = cluster(config)?;
     options.isolation = isolation(config, &server, disabled);
 
@@ -93,6 +95,7 @@ pub fn check(config: &Config) -> Result<(), SettingError> {
             _ => SettingError::Invalid(error.to_string()),
         })?;
     }
+    stores(config)?;
     configured(config, &pipeline::Server::default(), &BTreeSet::new(), &[]).map(drop)
 }
 
@@ -373,6 +376,39 @@ fn advertise(given: &str, bind: &str, hostname: &str) -> String {
         }
         given => format!("{given}:{port}"),
     }
+}
+
+fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
+    let mut stores = Vec::new();
+    for section in &config.prometheus {
+        let settings = prometheus::Settings {
+            name: section.name.clone(),
+            url: section.url.clone(),
+            remote_write_url: section.remote_write_url.clone(),
+            external_url: section.external_url.clone(),
+            query_offset: section.query_offset,
+            external_labels: section.external_labels.clone(),
+            headers: section.headers.clone(),
+            basic: (!section.username.is_empty())
+                .then(|| (section.username.clone(), section.password.clone())),
+            token: (!section.token.is_empty()).then(|| section.token.clone()),
+            tls: influx::Tls {
+                ca: section.ssl_ca.clone(),
+                cert: section.ssl_cert.clone(),
+                key: section.ssl_key.clone(),
+                insecure_skip_verify: section.insecure_skip_verify,
+                ..influx::Tls::default()
+            },
+            timeout: section.timeout,
+            concurrency: usize::try_from(section.concurrency).unwrap_or(1),
+        };
+
+        let context = |error: SettingError| {
+            error.context(format!("cannot use the store {:?} of the configuration", section.name))
+        };
+        stores.push(Arc::new(prometheus::Store::new(settings).map_err(context)?));
+    }
+    Ok(prometheus::Stores(stores))
 }
 
 /// The InfluxDBs that are enabled.

@@ -25,6 +25,7 @@ mod prerequisites;
 mod references;
 mod repository;
 mod routing;
+mod rule_files;
 mod stalls;
 mod subscriptions;
 mod support;

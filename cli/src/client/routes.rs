@@ -144,6 +144,11 @@ impl Client {
         self.send(method, &table_path(name), &TableRows { rows: rows.clone() })
     }
 
+    pub fn set_rule_file(&self, name: &str, mut file: Value, dry_run: bool) -> Result<(), ClientError> {
+        file["dry-run"] = dry_run.into();
+        self.send(Method::PUT, &rule_file_path(name), &file)
+    }
+
     /// The topics whose id matches the pattern.
     pub fn topics(&self, pattern: &str) -> Result<Vec<Topic>, ClientError> {
         let query = [("pattern", pattern), ("min-level", "OK")];
@@ -368,6 +373,10 @@ pub fn silence_path(id: &str) -> String {
 
 pub fn routes_path() -> String {
     format!("{BASE}/alerts/routes")
+}
+
+pub fn rule_file_path(name: &str) -> String {
+    format!("{BASE}/rules/{}", escape(name))
 }
 
 pub fn table_path(name: &str) -> String {

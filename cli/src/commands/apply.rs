@@ -13,7 +13,7 @@ use super::define::excerpt;
 use super::switch::{print_reset_nodes, print_warnings};
 use super::{Command, JSON};
 use crate::client::{Cause, ClientError};
-use crate::definition::{Definition, files, server, silence};
+use crate::definition::{Definition, files, rules, server, silence};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use gofmt::flags::{self, Flag, Kind, ParsedFlags};
@@ -150,7 +150,9 @@ fn find(session: &mut Session<'_>, given: &ParsedFlags) -> Result<Vec<File>, Fai
     let mut files = Vec::new();
     let mut ignored = Vec::new();
     for path in given.all("f") {
-        let found = files::read(path, session.surroundings, &mut ignored);
+        let has_rules = std::path::Path::new(path).join(config::load_dir::RULES).is_dir();
+        let has_store = has_rules && !rules::on_server(&session.client)?.stores.is_empty();
+        let found = files::read(path, session.surroundings, has_store, &mut ignored);
         files.extend(found.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?);
     }
 
@@ -190,7 +192,16 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
 
     // A new task may alert immediately, so its handlers, thresholds and silences come first.
     definitions.sort_by_key(|new| {
-        (matches!(new.kind, DefinitionKind::Template | DefinitionKind::Task | DefinitionKind::Flux), new.kind)
+        (
+            matches!(
+                new.kind,
+                DefinitionKind::Template
+                    | DefinitionKind::Task
+                    | DefinitionKind::Flux
+                    | DefinitionKind::Rules
+            ),
+            new.kind,
+        )
     });
     match error_count {
         0 => Ok(definitions),
@@ -233,6 +244,12 @@ fn compare(
     for mut new in definitions {
         let mut old = server::find(&session.client, new.kind, &new.id)?;
         if new.kind == DefinitionKind::Silence && silence::is_expired(&new.id, &new.request) {
+            changes.extend(old.map(Change::Delete));
+            continue;
+        }
+
+        // A server keeps no file without groups.
+        if new.kind == DefinitionKind::Rules && new.request["groups"] == json!([]) {
             changes.extend(old.map(Change::Delete));
             continue;
         }
@@ -317,7 +334,7 @@ fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<
     }
 }
 
-/// The directory of the tables or silences that a pattern names, if the files do not manage them. They are then maintained
+/// The directory of the tables, silences or rules that a pattern names, if the files do not manage them. They are then maintained
 /// in the console or by commands.
 fn unmanaged(
     pattern: &str,
@@ -325,15 +342,21 @@ fn unmanaged(
     given: &ParsedFlags,
 ) -> Option<&'static str> {
     let named = pattern.split('/').next()?;
-    let (directory, kind) = [("tables", DefinitionKind::Table), ("silences", DefinitionKind::Silence)]
-        .into_iter()
-        .find(|(name, _)| *name == named)?;
+    let (directory, kind) = [
+        ("tables", DefinitionKind::Table),
+        ("silences", DefinitionKind::Silence),
+        ("rules", DefinitionKind::Rules),
+    ]
+    .into_iter()
+    .find(|(name, _)| *name == named)?;
     let exists = given.all("f").any(|root| std::path::Path::new(root).join(directory).is_dir());
     (!exists && !in_files.contains(&kind)).then_some(directory)
 }
 
 /// Validates the new definitions on the server before anything is changed. Returns the warnings that it has printed.
 fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<Vec<String>, Failure> {
+    check_rule_files(session, changes)?;
+
     let mut new = Vec::new();
     let mut definitions = json!({});
     for (definition, request) in changes.iter().filter_map(Change::request) {
@@ -377,6 +400,23 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<Vec<String>, F
             Err(Failure::Failed(format!("files that the server rejects: {error_count}; nothing was changed")))
         }
     }
+}
+
+fn check_rule_files(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
+    let written =
+        changes.iter().filter(|change| !matches!(change, Change::Delete(_))).map(Change::definition);
+    for file in written.filter(|new| new.kind == DefinitionKind::Rules) {
+        match session.client.set_rule_file(&file.id, file.request.clone().into(), true) {
+            Err(ClientError::Refused { message, cause, .. }) => {
+                print_error(session, &file.path, None, &message, &cause)?;
+                return Err(Failure::Failed(
+                    "the server rejects a rule file; nothing was changed".to_owned(),
+                ));
+            }
+            checked => checked?,
+        }
+    }
+    Ok(())
 }
 
 /// Applies the changes, and retries rejected ones while any makes progress. Changes may depend on each other, as when a

@@ -18,8 +18,8 @@ pub(super) const EXPORT: Command = Command {
     summary: "Write tasks, templates and handlers to files for apply.",
     usage: "Usage: kapacitor export [directory]
 
-	Write all tasks, templates, handlers, tables, recurring silences and the routing tree to files in a new directory, or print
-	them as one document. apply reads both:
+	Write all tasks, templates, handlers, tables, recurring silences, rule files and the routing tree to files in a new
+	directory, or print them as one document. apply reads both:
 
 		$ kapacitor export kapacitor
 		$ kapacitor -url http://old:9092 export | kapacitor -url http://new:9092 apply -f -
@@ -66,9 +66,16 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failure> {
     let mut files = Map::new();
     let mut left_out = 0;
-    for pattern in
-        ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux", "routes/*", "tables/*", "silences/*"]
-    {
+    for pattern in [
+        "templates/*",
+        "tasks/*",
+        "handlers/*/*",
+        "tasks/*.flux",
+        "routes/*",
+        "tables/*",
+        "silences/*",
+        "rules/*",
+    ] {
         for (kind, id) in server::list(&session.client, pattern)? {
             let found = match server::find(&session.client, kind, &id) {
                 // Several have this name.

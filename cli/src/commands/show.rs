@@ -4,9 +4,11 @@ use api_types::NodeError;
 
 use super::{Command, JSON};
 use crate::client::task_path;
+use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::{dbrp, go, vars};
 use gofmt::flags::{self, Flag, Kind};
+use prometheus_rules::{GroupTask, RuleFile};
 
 const FLAGS: &[Flag] =
     &[Flag { name: "replay", kind: Kind::Text, doc: "Show the task as this replay runs it" }, JSON];
@@ -49,7 +51,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
     let pairs = dbrp::show_all(task.dbrps.as_deref().unwrap_or_default());
     writeln!(out, "Databases Retention Policies: {pairs}")?;
-    writeln!(out, "TICKscript:\n{}", task.script)?;
+    let group = GroupTask::of_script(&task.script).and_then(|group| RuleFile::of_tasks(vec![group]));
+    let is_rule_group = group.is_some();
+    match group {
+        Some(file) => {
+            writeln!(out, "Rules:\n{}", escape(&crate::definition::rules::text(file), Lines::Many))?
+        }
+        None => writeln!(out, "TICKscript:\n{}", task.script)?,
+    }
 
     let variables = task.vars.unwrap_or_default();
     if !variables.is_empty() {
@@ -60,7 +69,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     }
 
-    writeln!(out, "DOT:\n{}", task.dot)?;
+    if !is_rule_group {
+        writeln!(out, "DOT:\n{}", task.dot)?;
+    }
+
     if !task.node_errors.is_empty() {
         let queries = if task.r#type == "batch" { "Queries that failed, and points" } else { "Points" };
         writeln!(out, "{queries} that could not be used:")?;

@@ -42,7 +42,7 @@ pub(super) const VET: Command = Command {
 
 	Report what the server would reject in the scripts, and warn about code that is valid but probably wrong.
 	No server is needed. Directories are searched recursively for *.tick files; - is standard input.
-	YAML and JSON files that define handlers, tasks, the routing tree, tables or silences are checked too.
+	YAML and JSON files that define handlers, tasks, the routing tree, tables, silences or Prometheus rules are checked too.
 
 		$ kapacitor vet cpu.tick
 		$ kapacitor vet -strict tasks/

@@ -1,7 +1,9 @@
-//! `kapacitorctl compare`: watches the alerts of a Kapacitor and of this cluster, and reports for each task whether they agree.
+//! `kapacitorctl compare`: watches the alerts of a Kapacitor or Prometheus and of this cluster, and reports for each task or rule
+//! whether they agree.
 
 mod episode;
 mod report;
+mod rules;
 mod tally;
 
 use super::predecessor;
@@ -21,9 +23,10 @@ use tally::{Firing, Key, Tally, Task};
 pub(super) const COMPARE: Command = Command {
     name: "compare",
     arguments: "[-for 10m] URL",
-    summary: "Compare the alerts of each task with those of a running Kapacitor.",
+    summary: "Compare the alerts of each task with those of a running Kapacitor or Prometheus.",
     more: "
-	URL is Kapacitor's, and may include a user name and password. Both servers are only read.
+	URL is the other server's, and may include a user name and password. Both servers are only
+	read. With Prometheus, each alerting rule is compared instead of each task.
 	Ctrl-C ends the comparison early, and prints the result.
 
 	The exit code is 0 if all tasks with alert nodes agree, 2 if any differs or does not run
@@ -62,18 +65,30 @@ const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest page of alerts that the server gives.
 const PAGE: usize = 10_000;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OldServer {
+    Kapacitor,
+    Prometheus,
+}
+
 fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
-    let old = predecessor::connect(session, given.only("the URL of Kapacitor")?)?;
+    let old = predecessor::connect(session, given.only("the URL of Kapacitor or Prometheus")?)?;
     let option = |name, seconds| duration(&given.flags, name, Duration::from_secs(seconds));
     let length = option("for", 600)?;
     let every = option("every", 5)?;
     let tolerance = option("tolerance", 30)?;
     let warm_up = option("warm-up", 900)?;
 
-    let running: ComparedTasks = decode(session.client.json(&format!("{BASE}/trial/tasks"), &[])?)?;
-    let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
-    let tasks = running.tasks.into_iter().map(|compared| task(compared, tolerance, warm_up));
-    let mut tally = Tally::new(tasks.collect(), enabled.map(|task| task.id).collect());
+    let old_server =
+        if super::prometheus::is_prometheus(&old) { OldServer::Prometheus } else { OldServer::Kapacitor };
+    let mut tally = match old_server {
+        OldServer::Kapacitor => tally_of_tasks([&old, &session.client], tolerance, warm_up)?,
+        OldServer::Prometheus => rules::tally([&old, &session.client], tolerance)?,
+    };
+    let observe = match old_server {
+        OldServer::Kapacitor => observe,
+        OldServer::Prometheus => rules::observe,
+    };
 
     let begun = Instant::now();
     let interrupted = crate::interrupt::interrupted();
@@ -104,8 +119,19 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         }
     }
 
-    let result = report::print(session, &tally);
+    let result = report::print(session, &tally, old_server);
     failure.map_or(result, |error| Err(Failure::Failed(format!("the comparison is incomplete: {error}"))))
+}
+
+fn tally_of_tasks(
+    [old, new]: [&Client; 2],
+    tolerance: Duration,
+    warm_up: Duration,
+) -> Result<Tally, ClientError> {
+    let running: ComparedTasks = decode(new.json(&format!("{BASE}/trial/tasks"), &[])?)?;
+    let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
+    let tasks = running.tasks.into_iter().map(|compared| task(compared, tolerance, warm_up));
+    Ok(Tally::new(tasks.collect(), enabled.map(|task| task.id).collect()))
 }
 
 fn task(task: ComparedTask, tolerance: Duration, warm_up: Duration) -> Task {

@@ -1,10 +1,10 @@
 //! `kapacitorctl trial` and `unsubscribe`: what a trial has withheld, and the two ways out of it.
 
-use super::predecessor;
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
 use super::{Arguments, Command};
-use crate::client::{BASE, decode};
+use super::{predecessor, prometheus};
+use crate::client::{BASE, Client, decode};
 use crate::printable::{self, Lines};
 use api_types::{Cutover, ForeignTopic, ForeignTopics, NewEvent, NewEventState, Trial};
 use gofmt::flags::{Flag, Kind};
@@ -35,10 +35,10 @@ pub(super) const END: Command = Command {
     arguments: "FILE... | URL... | -notify-all",
     summary: "End the trial for the whole cluster, and go live.",
     more: "
-	FILE is the kapacitor.db of the stopped Kapacitor, and URL the address of one that still
-	runs. Alerts that it has at the same level are not sent again, and their recoveries will
-	be. All other firing alerts are sent now. This cannot be undone, so name every
-	Kapacitor that you have imported.
+	FILE is the kapacitor.db of the stopped Kapacitor, and URL the address of a Kapacitor or
+	Prometheus that still runs. Alerts that it has at the same level are not sent again, and
+	their recoveries will be. All other firing alerts are sent now. This cannot be undone, so
+	name every server that this cluster replaces.
 
 		$ sudo systemctl stop kapacitor
 		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
@@ -106,9 +106,17 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
 
     let is_url = |source: &String| source.contains("://");
     let mut topics = Vec::new();
+    let mut old_server = "Kapacitor";
+    let mut untaken = Vec::new();
     for source in &given.rest {
         let found = if is_url(source) {
-            predecessor::firing(&predecessor::connect(session, source)?, |_| true)?
+            let old = predecessor::connect(session, source)?;
+            if prometheus::is_prometheus(&old) {
+                old_server = "Prometheus";
+                topics.push(rule_alerts([&old, &session.client], &mut untaken)?);
+                continue;
+            }
+            predecessor::firing(&old, |_| true)?
         } else {
             stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?
         };
@@ -125,20 +133,34 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         writeln!(session.out, "The trial has ended: the cluster is live.")?;
         writeln!(
             session.out,
-            "Not repeated, because Kapacitor has sent the same level: {}",
+            "Not repeated, because {old_server} has sent the same level: {}",
             count(same, "alert")
         )?;
 
         writeln!(session.out, "Sent now, unless silenced or acknowledged: {}", count(different, "alert"))?;
-        writeln!(
-            session.out,
-            "Firing only on Kapacitor, and resolved as soon as Farad sees the recovery: {}",
-            count(foreign, "alert")
-        )?;
+        if old_server == "Kapacitor" || foreign > 0 {
+            writeln!(
+                session.out,
+                "Firing only on Kapacitor, and resolved as soon as Farad sees the recovery: {}",
+                count(foreign, "alert")
+            )?;
+        }
     }
 
     if given.rest.iter().any(is_url) {
-        session.progress("Stop Kapacitor now. Until then, both servers notify.");
+        let stopped = if old_server == "Kapacitor" {
+            old_server
+        } else {
+            "Alertmanager and remove the rules from Prometheus"
+        };
+        session.progress(&format!("Stop {stopped} now. Until then, both servers notify."));
+    }
+
+    if !untaken.is_empty() {
+        let alerts = printable::escape(&untaken.join(" "), Lines::One).to_string();
+        session.progress(&format!(
+            "These alerts fire only on Prometheus. Close their incidents yourself, unless kapacitor alerts -pending lists them: {alerts}"
+        ));
     }
 
     if !unknown_topics.is_empty() {
@@ -155,6 +177,22 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         ));
     }
     Ok(())
+}
+
+/// The alerts that fire on Prometheus and here. Adds the IDs of those that fire only there to `untaken`.
+fn rule_alerts([old, new]: [&Client; 2], untaken: &mut Vec<String>) -> Result<ForeignTopic, Failure> {
+    let own = prometheus::firing(new)?;
+    let mut events = Vec::new();
+    for labels in prometheus::firing(old)?.keys() {
+        match own.get(labels) {
+            Some(alert) => {
+                let state = json!({"level": alert["level"], "time": alert["activeAt"]});
+                events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
+            }
+            None => untaken.push(prometheus_rules::alert_id(labels)),
+        }
+    }
+    Ok(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events })
 }
 
 fn stored(file: &str) -> Result<predecessor::Topics, Box<dyn std::error::Error>> {

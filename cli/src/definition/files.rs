@@ -11,6 +11,7 @@ use std::path::{self, Path};
 pub fn read(
     given: &str,
     surroundings: &Surroundings,
+    has_store: bool,
     ignored: &mut Vec<(String, String)>,
 ) -> Result<Vec<File>, String> {
     if given == "-" {
@@ -19,7 +20,7 @@ pub fn read(
 
     let place = Path::new(given);
     if place.is_dir() {
-        let contents = load_dir::read(place)?;
+        let contents = load_dir::read(place, has_store)?;
         if let Some((file, error)) = contents.unreadable.first() {
             return Err(format!("cannot read {file}: {error}"));
         }

@@ -1,9 +1,9 @@
 //! The definitions that a server has.
 
-use super::{Definition, HANDLER_KEYS, flux, silence};
+use super::{Definition, HANDLER_KEYS, flux, rules, silence};
 use crate::client::{
-    BASE, Client, ClientError, routes_path, silence_path, table_path, task_path, template_path,
-    topic_handler_path,
+    BASE, Client, ClientError, routes_path, rule_file_path, silence_path, table_path, task_path,
+    template_path, topic_handler_path,
 };
 use crate::session::Failure;
 use config::load_dir::Kind;
@@ -11,6 +11,7 @@ use glob::Pattern;
 use reqwest::StatusCode;
 use routing::Routes;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 /// The ID of the only definition of the kind [`Kind::Routes`].
 pub const TREE: &str = "tree";
@@ -51,6 +52,7 @@ fn path(kind: Kind, id: &str) -> Option<String> {
         Kind::Routes => routes_path(),
         Kind::Table => table_path(id),
         Kind::Silence => silence_path(id),
+        Kind::Rules => rule_file_path(id),
         Kind::Flux => return None,
     })
 }
@@ -82,6 +84,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Flux => &["flux", "status"],
         Kind::Routes => &["config"],
         Kind::Table => &["rows"],
+        Kind::Rules => &["store", "shadow", "groups"],
         Kind::Silence => &config::silence_file::KEYS,
     };
     shown.retain(|name, _| names.contains(&name.as_str()));
@@ -98,6 +101,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Handler => format!("handlers/{}.yaml", id.replace('/', ".")),
         Kind::Routes => "routes/alertmanager.yml".to_owned(),
         Kind::Table => format!("tables/{id}.yaml"),
+        Kind::Rules => format!("rules/{id}.yaml"),
         Kind::Silence => format!("silences/{id}.yaml"),
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
@@ -114,7 +118,7 @@ fn with_urgency(mut tree: Map<String, Value>, urgency: &str) -> Map<String, Valu
 }
 
 /// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN`, `handlers/TOPIC/PATTERN`,
-/// `tables/PATTERN` or `silences/PATTERN`. For `routes/*` it is the routing tree, whether there is one or not.
+/// `rules/PATTERN`, `tables/PATTERN` or `silences/PATTERN`. For `routes/*` it is the routing tree, whether there is one or not.
 pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failure> {
     let parts: Vec<&str> = pattern.split('/').collect();
     // The server treats an empty pattern as matching everything.
@@ -138,6 +142,11 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
             let all = recurring.filter_map(|silence| silence["id"].as_str()).filter(|id| ids.matches(id));
             all.map(|id| (Kind::Silence, id.to_owned())).collect()
         }
+        ["rules", names] => {
+            let names = glob(names)?;
+            let files = rules::on_server(client)?.files.into_iter().filter(|file| names.matches(&file.name));
+            files.map(|file| (Kind::Rules, file.name)).collect()
+        }
         ["routes", "*"] => vec![(Kind::Routes, TREE.to_owned())],
         ["templates", ids] => {
             let templates = client.templates(ids, &["link"])?;
@@ -149,7 +158,11 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
             found.map(|name| (Kind::Flux, name)).collect()
         }
         ["tasks", ids] => {
-            client.tasks(ids, &["link"])?.into_iter().map(|task| (Kind::Task, task.id)).collect()
+            // Rule groups belong to their files.
+            let groups: BTreeSet<String> =
+                rules::on_server(client)?.files.into_iter().flat_map(|file| file.tasks).collect();
+            let tasks = client.tasks(ids, &["link"])?.into_iter().filter(|task| !groups.contains(&task.id));
+            tasks.map(|task| (Kind::Task, task.id)).collect()
         }
         ["handlers", topics, ids] => {
             let mut found = Vec::new();

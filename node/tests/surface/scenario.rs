@@ -49,7 +49,7 @@ pub fn observed() -> &'static Observations {
     OBSERVED.get_or_init(run)
 }
 
-/// A member that waits for `members` to bootstrap a cluster. It acts as its own InfluxDB, which rejects all queries.
+/// A member that waits for `members` to bootstrap a cluster. It acts as its own InfluxDB and Prometheus, which reject all queries.
 fn start(members: u32) -> (Site, Server) {
     let site = Site::new();
     let load = site.path("load");
@@ -66,6 +66,7 @@ fn start(members: u32) -> (Site, Server) {
          [rpc]\nbind-address = '127.0.0.1:{rpc}'\n\
          [[udp]]\nenabled = true\nbind-address = '127.0.0.1:{udp}'\ndatabase = 'db'\n\
          [[influxdb]]\nurls = ['http://127.0.0.1:{api}']\ndisable-subscriptions = true\n\
+         [[prometheus]]\nurl = 'http://127.0.0.1:{api}'\n\
          [auth]\nenabled = true\nbcrypt-cost = 4\n[fluxtask]\nenabled = true\ntask-run-influxdb = 'none'\n\
          [load]\nenabled = true\ndir = {load:?}\n[replay]\ndir = {replay:?}\n"
     ));

@@ -315,6 +315,7 @@ impl Server {
                 influx::encode_response(what, status, body).map_err(unreadable)?
             }
             Request::Agent { .. } => agent::encode_response(body).map_err(unreadable)?,
+            Request::Rules(_) => return Err(unreadable("cases have no rule groups".to_owned())),
             Request::Scale { .. } => {
                 let text = String::from_utf8_lossy(body).into_owned();
                 (true, autoscale::encode_response(&text.parse().map_err(|_| text)))
@@ -600,6 +601,7 @@ fn call_lines(call: &Call) -> Vec<String> {
         Request::Post { url, headers, basic, body, .. } => (url, headers, basic, body),
         Request::Influx { cluster, what } => return named(influx::lines(cluster, what)),
         Request::Agent { function, what } => return named(agent::lines(function, what)),
+        Request::Rules(request) => return named(vec![format!("{request:?}")]),
         Request::Scale { resource, change } => {
             let to = format!("{}/{resource}", resource.platform.section());
             let change = change.as_ref();

@@ -94,6 +94,7 @@ INTEGRATION_TESTS = {
         "node/node::inputs::prometheus_itself",
         "node/node::library::*_on_the_real_exporter",
         "node/node::monitoring::*",
+        "node/node::rule_files::prometheus::*",
     ],
     "Python packages": [
         "cli/cli::lsp::a_session_of_an_editor",

@@ -38,7 +38,7 @@ impl Change {
     }
 
     /// The definition that the server is to check, with its request. `None` if something is deleted. Flux tasks, tables and
-    /// silences are checked when their files are read, and the routing tree is checked when it is compared.
+    /// silences are checked when their files are read, and the routing tree and rule files by requests of their own.
     pub fn request(&self) -> Option<(&Definition, Value)> {
         let (new, status) = match self {
             Change::Create(new) => (new, None),
@@ -46,7 +46,7 @@ impl Change {
             Change::Delete(_) => return None,
         };
 
-        if matches!(new.kind, Kind::Flux | Kind::Routes | Kind::Table | Kind::Silence) {
+        if matches!(new.kind, Kind::Flux | Kind::Routes | Kind::Table | Kind::Silence | Kind::Rules) {
             return None;
         }
 
@@ -125,6 +125,9 @@ impl Change {
         if new.kind == Kind::Table {
             return client.change_table(&new.id, &request["rows"], true).map(|()| Report::default());
         }
+        if new.kind == Kind::Rules {
+            return client.set_rule_file(&new.id, request, false).map(|()| Report::default());
+        }
         if new.kind == Kind::Silence {
             return client.put_silence(&creation(new)).map(|_| Report::default());
         }
@@ -155,6 +158,7 @@ pub fn name(kind: Kind) -> &'static str {
         Kind::Routes => "routing",
         Kind::Table => "table",
         Kind::Silence => "silence",
+        Kind::Rules => "rule file",
     }
 }
 

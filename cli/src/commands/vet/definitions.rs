@@ -1,6 +1,6 @@
-//! Checks the YAML and JSON files that define handlers, tasks, the routing tree, tables and silences.
+//! Checks the YAML and JSON files that define handlers, tasks, the routing tree, tables, silences and Prometheus rules.
 
-use crate::definition::Definition;
+use crate::definition::{Definition, rules};
 use crate::vars::{self, Format};
 use config::load_dir::Kind;
 use files::Document;
@@ -20,6 +20,10 @@ pub(super) struct Finding {
 /// is checked only if it has the keys of a definition.
 pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let finding = |severity, message| Finding { severity, message, is_strict: is_named };
+    if config::rule_file::is_rule_file(text) {
+        return rule_file_findings(text, is_named);
+    }
+
     let is_csv = Format::of(path).is_none();
     let document = if is_csv { Ok(Document::default()) } else { Document::from_yaml(text) };
     let file = match document {
@@ -68,6 +72,18 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
         is_strict: false,
     });
     errors.chain(warnings).chain(of_template).collect()
+}
+
+/// In a directory, an error is only a warning: the file may be meant for another ruler, or be a template of Helm.
+fn rule_file_findings(text: &str, is_named: bool) -> Vec<Finding> {
+    let finding = |severity, message| Finding { severity, message, is_strict: false };
+    match config::rule_file::read(text) {
+        Ok(file) => rules::expression_warnings(&file)
+            .into_iter()
+            .map(|message| finding(Severity::Warning, message))
+            .collect(),
+        Err(why) => vec![finding(if is_named { Severity::Error } else { Severity::Warning }, why)],
+    }
 }
 
 fn check_handler(mut file: Document, warnings: &mut Vec<String>) -> Result<(), String> {

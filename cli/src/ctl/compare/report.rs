@@ -1,5 +1,6 @@
 //! Prints the progress and the result of a comparison.
 
+use super::OldServer;
 use super::episode::{Episode, Outcome, Side};
 use super::tally::{Key, Results, Tally, TaskResult, Verdict};
 use crate::ctl::session::{Failure, Session};
@@ -42,7 +43,7 @@ pub fn progress(results: &Results, elapsed: Duration, length: Duration) -> Strin
 }
 
 /// The error is the exit code of a result other than agreement.
-pub fn print(session: &mut Session<'_>, tally: &Tally) -> Result<(), Failure> {
+pub fn print(session: &mut Session<'_>, tally: &Tally, old_server: OldServer) -> Result<(), Failure> {
     let results = tally.results();
     let has = |verdict| results.values().any(|result| result.verdict == verdict);
     let (overall, ended) = if has(Verdict::Differs) || has(Verdict::Missing) {
@@ -58,7 +59,7 @@ pub fn print(session: &mut Session<'_>, tally: &Tally) -> Result<(), Failure> {
         session
             .print(&json!({"result": name(overall), "seconds": tally.watched.as_secs(), "tasks": tasks}))?;
     } else {
-        write!(session.out, "{}", text(&results))?;
+        write!(session.out, "{}", text(&results, old_server))?;
         writeln!(session.out, "\nAfter {}; {}", seconds(tally.watched), summary(&results))?;
     }
 
@@ -66,18 +67,13 @@ pub fn print(session: &mut Session<'_>, tally: &Tally) -> Result<(), Failure> {
     ended
 }
 
-fn text(results: &Results) -> String {
-    let mut rows = vec![row([
-        "Task",
-        "Result",
-        "Same",
-        "Only Kapacitor",
-        "Only Farad",
-        "Level",
-        "Timing",
-        "Undecided",
-        "Lag",
-    ])];
+fn text(results: &Results, old_server: OldServer) -> String {
+    let (unit, only_old) = match old_server {
+        OldServer::Kapacitor => ("Task", "Only Kapacitor"),
+        OldServer::Prometheus => ("Rule", "Only Prometheus"),
+    };
+    let mut rows =
+        vec![row([unit, "Result", "Same", only_old, "Only Farad", "Level", "Timing", "Undecided", "Lag"])];
 
     let mut details = String::new();
     for (id, result) in results {
@@ -90,7 +86,7 @@ fn text(results: &Results) -> String {
         for (key, episode) in result.differences.iter().take(PRINTED_MAX) {
             details.push('\n');
             details.push_str(&escape(
-                &format!("{id}: {} at {:.0}: {}", key.id, episode.time, sentence(episode)),
+                &format!("{id}: {} at {:.0}: {}", key.id, episode.time, sentence(episode, old_server)),
                 Lines::One,
             ));
         }
@@ -99,13 +95,16 @@ fn text(results: &Results) -> String {
     columns(&rows) + &details + if details.is_empty() { "" } else { "\n" }
 }
 
-fn sentence(episode: &Episode) -> String {
-    let [old, new] = episode.highest.map(|level| level.name());
+fn sentence(episode: &Episode, old_server: OldServer) -> String {
+    let (server, [old, new]) = match old_server {
+        OldServer::Kapacitor => ("Kapacitor", episode.highest.map(|level| level.name())),
+        OldServer::Prometheus => ("Prometheus", ["firing"; 2]),
+    };
     let lag = seconds(episode.lag);
     match episode.outcome() {
-        Outcome::OnlyOn(Side::Old) => format!("{old} only on Kapacitor"),
+        Outcome::OnlyOn(Side::Old) => format!("{old} only on {server}"),
         Outcome::OnlyOn(Side::New) => format!("{new} only on Farad"),
-        _ if old != new => format!("{old} on Kapacitor, {new} on Farad"),
+        _ if old != new => format!("{old} on {server}, {new} on Farad"),
         _ => format!("{old} on both, but the levels differed for {lag}"),
     }
 }

@@ -38,9 +38,13 @@ impl<'a> Labels<'a> {
         Labels::new(topic, &event.state.id, event.state.level, &event.tags)
     }
 
-    /// The name of the alert's task, or else its `alertname` or its topic.
+    /// The name of the alert's task. Without one, or for a rule group, its `alertname` or else its topic.
     pub fn rule(&self) -> &'a str {
-        if self.task.is_empty() { self.tags.get("alertname").unwrap_or(self.topic) } else { self.task }
+        if self.task.is_empty() || prometheus_rules::is_topic(self.topic) {
+            self.tags.get("alertname").unwrap_or(self.topic)
+        } else {
+            self.task
+        }
     }
 }
 

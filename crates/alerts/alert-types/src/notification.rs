@@ -172,8 +172,8 @@ pub struct Notification {
     /// The group counts as firing although these alerts have all ended, because it may have others.
     pub is_kept_open: bool,
     pub occasion: Occasion,
-    /// All of its alerts came through the Alertmanager API.
-    pub is_received: bool,
+    /// All of its alerts came through the Alertmanager API, or from rule groups.
+    pub is_prometheus: bool,
     pub urgency: Urgency,
     pub incident: Incident,
 }

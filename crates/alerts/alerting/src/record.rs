@@ -153,6 +153,11 @@ impl Source {
         self.task.is_empty() && *self.topic == *RECEIVED
     }
 
+    /// Whether its alerts have the labels and annotations of a Prometheus rule, to which nothing is added.
+    pub fn is_prometheus(&self) -> bool {
+        has_prometheus_alerts(&self.topic, &self.task)
+    }
+
     /// Whether Farad raises its alerts about itself.
     pub(crate) fn is_built_in(&self) -> bool {
         self.task.is_empty() && self.via.is_empty() && *self.topic == *BUILT_IN
@@ -302,7 +307,7 @@ impl Alert {
 
     /// What matchers see.
     pub fn labels<'a>(&'a self, topic: &'a str, severities: &'a Severities) -> Labels<'a> {
-        let severity = if self.source.is_received() { "" } else { severities.label(self.level()) };
+        let severity = if self.source.is_prometheus() { "" } else { severities.label(self.level()) };
         Labels {
             task: &self.source.task,
             severity,
@@ -325,7 +330,7 @@ impl Alert {
     /// The labels in routed notifications. Tags take precedence over `alertname` and `severity`.
     pub fn routed_labels(&self, severities: &Severities) -> TagSet {
         let tags = self.phase.routed.as_ref().unwrap_or(&self.tags);
-        if self.source.is_received() {
+        if self.source.is_prometheus() {
             return tags.clone();
         }
         let name = if self.source.task.is_empty() { self.state.id.as_str() } else { &self.source.task };
@@ -333,7 +338,7 @@ impl Alert {
     }
 
     pub fn routed_annotations(&self) -> TagSet {
-        if self.source.is_received() {
+        if self.source.is_prometheus() {
             return match self.source.utc_offset {
                 0 => self.annotations.clone(),
                 seconds => self.annotations.with(UTC_OFFSET, &seconds.to_string()),
@@ -401,6 +406,16 @@ impl Alert {
     pub fn sample_bytes(&self) -> u64 {
         self.sample.as_ref().map_or(0, |sample| sample.bytes)
     }
+}
+
+/// Whether the alerts that a task raises in a topic are received ones, or those of a rule group.
+pub fn has_prometheus_alerts(topic: &str, task: &str) -> bool {
+    if task.is_empty() { topic == RECEIVED } else { prometheus_rules::is_topic(topic) }
+}
+
+/// Whether the alerts of a topic enter the routing tree without a `route` handler.
+pub fn is_always_routed(topic: &str) -> bool {
+    topic == RECEIVED || topic == prometheus_rules::TOPIC
 }
 
 /// Alertmanager identifies an alert by all of its labels.

@@ -8,7 +8,7 @@ use crate::indexed::ChangedKeys;
 use crate::log::{GroupKey, Log, ReceiverId};
 use crate::marks::Marks;
 use crate::outbox::Outbox;
-use crate::received::{Deadlines, RECEIVED};
+use crate::received::Deadlines;
 use crate::record::Origin;
 use crate::rejoin::{MemberMode, Rejoins};
 use crate::resets::PendingResets;
@@ -119,7 +119,7 @@ impl Alerting {
 
     /// Whether a topic passes its alerts to the routing tree, if there is one.
     pub fn is_routed(&self, topic: &str) -> bool {
-        topic == RECEIVED
+        crate::record::is_always_routed(topic)
             || self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
     }
 

@@ -9,7 +9,7 @@ mod why;
 
 pub use noise::{NOISE_PERIOD, NoiseQuery, noise};
 pub use timeline::timeline;
-pub use why::{tag_matchers, why, why_all};
+pub use why::{RuleScope, tag_matchers, why, why_all};
 
 use engine::Engine;
 use engine::summaries::{GetSummary, TaskSummary, gather};

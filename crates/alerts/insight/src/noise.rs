@@ -5,7 +5,7 @@ use alert_types::notes::{Fact, Notes};
 use alert_types::tally::{self, AlertTally, Counts, EXTENSIONS, TALLIES_MAX, Tallies};
 use alert_types::{History, Labels};
 use alerting::Alerting;
-use alerting::received::RECEIVED;
+use alerting::record::has_prometheus_alerts;
 use api_types::{Noise, NoiseOrder, NoiseReport, Saving};
 use model::Time;
 use std::cmp::Reverse;
@@ -105,8 +105,8 @@ fn is_selected(
     alert: &AlertTally,
     filter: &dyn Fn(&Labels<'_>) -> bool,
 ) -> bool {
-    let is_received = alert.task.is_empty() && alert.topics.iter().any(|topic| **topic == *RECEIVED);
-    let severity = if is_received { "" } else { alerting.severities().label(alert.level) };
+    let is_prometheus = alert.topics.iter().any(|topic| has_prometheus_alerts(topic, &alert.task));
+    let severity = if is_prometheus { "" } else { alerting.severities().label(alert.level) };
     alert.topics.iter().any(|topic| {
         filter(&Labels { task: &alert.task, severity, ..Labels::new(topic, id, alert.level, &alert.tags) })
     })

@@ -5,10 +5,12 @@ mod condition;
 mod delivery;
 mod hints;
 mod input;
+mod rules;
 mod suggest;
 mod values;
 
 pub use all::why_all;
+pub use rules::RuleScope;
 
 use crate::{timestamp, word};
 use alert_types::labels::Matcher;
@@ -103,13 +105,33 @@ struct Explanation {
     watches: Option<bool>,
 }
 
-/// Explains what a task did with the points that match, at a time or now.
+/// Explains what a task did with the points that match, at a time or now. `id` may also be the name of a Prometheus rule.
 pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> Result<Why, TaskError> {
-    let Explanation { mut why, watches } = explain(engine, id, matchers, at).await?;
+    if engine.stored_task(id).is_err() {
+        return why_of_rule(engine, id, matchers, at).await;
+    }
+
+    let Explanation { mut why, watches } = explain(engine, id, matchers, at, RuleScope::All).await?;
     if watches == Some(false) && why.alert.is_empty() {
         let now = engine.options().clock.wall();
         why.notes.splice(..0, suggest::similar_values(engine, id, &tag_matchers(matchers)?, now).await);
     }
+    Ok(why)
+}
+
+async fn why_of_rule(
+    engine: &Engine,
+    name: &str,
+    matchers: &[String],
+    at: Option<Time>,
+) -> Result<Why, TaskError> {
+    let mut groups = engine.stored_groups();
+    groups.retain(|(_, task)| task.group.rules.iter().any(|rule| rule.is_alerting() && rule.alert == name));
+    let ((id, _), others) = groups.split_first().ok_or(TaskError::NoTask)?;
+
+    let matchers = [matchers, &[alert_types::labels::write("alertname", name, false, false)]].concat();
+    let mut why = explain(engine, id, &matchers, at, RuleScope::All).await?.why;
+    why.notes.extend(others.iter().map(|(id, _)| format!("The group {id} also has a rule with this name.")));
     Ok(why)
 }
 
@@ -118,6 +140,7 @@ async fn explain(
     id: &str,
     matchers: &[String],
     at: Option<Time>,
+    scope: RuleScope,
 ) -> Result<Explanation, TaskError> {
     let parsed = tag_matchers(matchers)?;
     let now = engine.options().clock.wall();
@@ -162,11 +185,19 @@ async fn explain(
         };
 
         why.since = timestamp(since);
-        why.notes = [gaps, engine.diagnose_sources(&view).await].concat();
-        watches = case.watches();
-        match unknown_group(&case).or_else(|| before_shared_group(&case)) {
-            Some(step) => why.steps.push(step),
-            None => follow_groups(&mut case, &engine.catalog_in_turn(), now, &mut why),
+        if let Some(group) = task.rule_group() {
+            case.summary = TaskSummary::default();
+            let rules::Findings { steps, alert, notes } =
+                rules::explain(engine, &mut case, group, scope, now).await;
+            watches = Some(!steps.is_empty());
+            why = Why { steps, alert, notes, ..why };
+        } else {
+            why.notes = [gaps, engine.diagnose_sources(&view).await].concat();
+            watches = case.watches();
+            match unknown_group(&case).or_else(|| before_shared_group(&case)) {
+                Some(step) => why.steps.push(step),
+                None => follow_groups(&mut case, &engine.catalog_in_turn(), now, &mut why),
+            }
         }
     } else {
         why.steps = vec![not_running(&view)];

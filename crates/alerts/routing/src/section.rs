@@ -164,7 +164,7 @@ impl<'a> Section<'a> {
     /// In nanoseconds.
     pub fn duration(&self, key: &str) -> Option<i64> {
         self.parsed(key, |text| {
-            duration(text).ok_or_else(|| format!("{text:?} is not a duration such as 30s, 5m or 1h30m"))
+            prometheus_rules::duration::Duration::try_from(text.to_owned()).map(|duration| duration.0)
         })
     }
 
@@ -213,35 +213,4 @@ impl Drop for Section<'_> {
             }
         }
     }
-}
-
-/// Prometheus' durations: whole numbers with units in descending order.
-pub fn duration(text: &str) -> Option<i64> {
-    const DAY: i64 = 86_400_000;
-    const MILLIS: [(&str, i64); 7] = [
-        ("y", 365 * DAY),
-        ("w", 7 * DAY),
-        ("d", DAY),
-        ("h", 3_600_000),
-        ("m", 60_000),
-        ("s", 1000),
-        ("ms", 1),
-    ];
-
-    if text == "0" {
-        return Some(0);
-    }
-
-    let mut units = MILLIS.iter();
-    let mut rest = text;
-    let mut total = None;
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
-        let unit;
-        (unit, rest) = after.split_at(after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len()));
-        let (_, millis) = units.find(|(name, _)| *name == unit)?;
-        let nanos = number.parse::<i64>().ok()?.checked_mul(millis * 1_000_000)?;
-        total = Some(nanos.checked_add(total.unwrap_or(0))?);
-    }
-    total
 }

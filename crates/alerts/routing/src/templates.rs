@@ -33,7 +33,8 @@ fn headline(notification: &Notification) -> (String, usize) {
     let all = notification.alerts.iter().map(|(_, alert)| alert);
     let alerts: Vec<&RoutedAlert> = all.filter(|alert| alert.ends.is_none() == has_firing).collect();
 
-    let worst = alerts.iter().min_by_key(|alert| Reverse(alert.level)).filter(|_| !notification.is_received);
+    let worst =
+        alerts.iter().min_by_key(|alert| Reverse(alert.level)).filter(|_| !notification.is_prometheus);
     let message = worst.and_then(|alert| alert.annotations.get("summary")?.trim_start().lines().next());
     (message.unwrap_or_default().to_owned(), alerts.len().saturating_sub(1))
 }
@@ -43,7 +44,7 @@ pub struct Data {
     receiver: String,
     status: &'static str,
     reason: &'static str,
-    is_received: bool,
+    is_prometheus: bool,
     urgency: Urgency,
     level: Level,
     message: String,
@@ -75,7 +76,7 @@ impl Data {
             receiver: notification.receiver.to_string(),
             status: notification.status(),
             reason: notification.occasion.text(),
-            is_received: notification.is_received,
+            is_prometheus: notification.is_prometheus,
             urgency: notification.urgency,
             level: notification.level(),
             message,
@@ -114,7 +115,7 @@ impl Object for Data {
             "Status" => Value::from(self.status),
             "Alerts" => Value::list(&self.alerts),
             "NotificationReason" => Value::from(self.reason),
-            "FromPrometheus" => Value::Bool(self.is_received),
+            "FromPrometheus" => Value::Bool(self.is_prometheus),
             "UrgencyByLevel" => Value::Bool(self.urgency == Urgency::Level),
             "Level" => Value::from(self.level.name()),
             "Message" => Value::from(self.message.as_str()),

@@ -46,7 +46,7 @@ fn default_titles_message_gives_a_task_its_message_and_the_color_of_its_level() 
     assert_eq!(render("labels", &group), "[FIRING:2] Down (db)|danger");
     assert_eq!(render("message", &group), "a-is-down (and 1 more)|warning");
     assert_eq!(
-        render("message", &Notification { is_received: true, ..group.clone() }),
+        render("message", &Notification { is_prometheus: true, ..group.clone() }),
         "[FIRING:2] Down (db)|danger"
     );
 

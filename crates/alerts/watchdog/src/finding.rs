@@ -27,10 +27,12 @@ pub enum FindingKind {
     RedundancyReduced,
     ServiceUnusable,
     AlertsUnlisted,
+    StoreFailing,
+    RulesFailing,
 }
 
 impl FindingKind {
-    const ALL: [FindingKind; 14] = [
+    const ALL: [FindingKind; 16] = [
         FindingKind::ReceiverUnreachable,
         FindingKind::ReplicaFailing,
         FindingKind::MemberDown,
@@ -45,6 +47,8 @@ impl FindingKind {
         FindingKind::RedundancyReduced,
         FindingKind::ServiceUnusable,
         FindingKind::AlertsUnlisted,
+        FindingKind::StoreFailing,
+        FindingKind::RulesFailing,
     ];
 
     fn name(self) -> &'static str {
@@ -63,6 +67,8 @@ impl FindingKind {
             FindingKind::RedundancyReduced => "redundancy-reduced",
             FindingKind::ServiceUnusable => "service-unusable",
             FindingKind::AlertsUnlisted => "alerts-unlisted",
+            FindingKind::StoreFailing => "store-failing",
+            FindingKind::RulesFailing => "rules-failing",
         }
     }
 

@@ -5,6 +5,7 @@ mod counters;
 mod finding;
 mod heartbeat;
 mod monitor;
+mod rule_groups;
 mod transitions;
 
 pub use heartbeat::Heartbeat;

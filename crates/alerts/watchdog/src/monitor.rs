@@ -121,6 +121,7 @@ impl Monitor {
         findings.extend(checks::floods(&engine.catalog()));
         findings.extend(checks::cluster(&engine.cluster_status().await.problems));
         findings.extend(checks::tasks(engine).await);
+        findings.extend(crate::rule_groups::check(engine, &view.firing).await);
         findings.extend(checks::subscriptions(engine, received_points, &view.firing, window, now).await);
         findings
     }

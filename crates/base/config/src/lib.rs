@@ -15,6 +15,7 @@ pub mod load_dir;
 mod overrides;
 mod print;
 mod problem;
+pub mod rule_file;
 mod scalars;
 mod search;
 mod setting;

@@ -23,6 +23,8 @@ pub enum Kind {
     Table,
     /// A recurring silence.
     Silence,
+    /// A Prometheus rule file.
+    Rules,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,14 +38,18 @@ pub enum Format {
 }
 
 /// The subdirectories in the order in which they are loaded, with the formats of their files.
-const SUBDIRECTORIES: [(&str, Kind, &[Format]); 6] = [
+const SUBDIRECTORIES: [(&str, Kind, &[Format]); 7] = [
     ("tables", Kind::Table, &[Format::Yaml, Format::Csv]),
     ("silences", Kind::Silence, &[Format::Yaml]),
     ("routes", Kind::Routes, &[Format::Yaml]),
     ("templates", Kind::Template, &[Format::Tick]),
     ("tasks", Kind::Task, &[Format::Tick, Format::Yaml, Format::Flux]),
     ("handlers", Kind::Handler, &[Format::Yaml]),
+    (RULES, Kind::Rules, &[Format::Yaml]),
 ];
+
+/// The subdirectory of Prometheus rule files. Without a store it is not read, because it may belong to another program.
+pub const RULES: &str = "rules";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
@@ -80,6 +86,11 @@ impl File {
     /// True for the tests of a script, which may be stored next to it. A task or handler may be called `load_test` too: an error
     /// in its file must be reported, whereas skipping the file would delete it.
     pub fn is_rule_test(&self) -> bool {
+        if self.kind == Kind::Rules {
+            // promtool's tests may have any name.
+            return self.text.lines().any(|line| line.starts_with("rule_files:"));
+        }
+
         let has_tests = || match Document::from_yaml(&self.text) {
             Ok(file) => file.values.contains_key("tests"),
             Err(_) => self.text.lines().any(|line| line.starts_with("tests:")),
@@ -103,15 +114,25 @@ impl Contents {
         let directory = path.split('/').next().unwrap_or_default();
         self.files.iter().all(|file| file.path != path)
             && self.unreadable.iter().all(|(unreadable, _)| unreadable != path && unreadable != directory)
+            && self.ignored.iter().all(|(ignored, _)| ignored != directory)
     }
 }
 
 /// Reads all files except hidden ones, rule tests and those with other extensions. A directory without any of the
 /// known subdirectories is an error: a volume that is not mounted must not delete all tasks.
-pub fn read(root: &Path) -> Result<Contents, String> {
+pub fn read(root: &Path, has_store: bool) -> Result<Contents, String> {
     let mut contents = Contents::default();
     let mut missing = 0;
     for (directory, ..) in SUBDIRECTORIES {
+        if directory == RULES && !has_store {
+            missing += 1;
+            if root.join(RULES).is_dir() {
+                let why = "it is not loaded: Prometheus rule files need a [[prometheus]] section in the server's configuration";
+                contents.ignored.push((RULES.to_owned(), why.to_owned()));
+            }
+            continue;
+        }
+
         match fs::read_dir(root.join(directory)).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
             Ok(entries) => {
                 let mut names: Vec<_> = entries.iter().map(fs::DirEntry::file_name).collect();
@@ -131,7 +152,10 @@ pub fn read(root: &Path) -> Result<Contents, String> {
     }
 
     if missing == SUBDIRECTORIES.len() {
-        return Err("it has none of the folders templates, tasks and handlers".to_owned());
+        let only_rules =
+            contents.ignored.pop().map(|(directory, why)| format!("it has only {directory}, and {why}"));
+        return Err(only_rules
+            .unwrap_or_else(|| "it has none of the folders templates, tasks and handlers".to_owned()));
     }
     if contents.files.len() > FILES_MAX {
         return Err(format!("it has more than {FILES_MAX} files"));
@@ -216,7 +240,7 @@ mod tests {
 
         std::os::unix::fs::symlink("..2026_01_01", dir.path().join("..data")).expect("linked");
         std::os::unix::fs::symlink("..data/tasks", dir.path().join("tasks")).expect("linked");
-        let contents = read(dir.path()).expect("it is read");
+        let contents = read(dir.path(), false).expect("it is read");
         let files: Vec<_> = contents.files.iter().map(|file| (&*file.stem, &*file.text)).collect();
         assert_eq!(files, [("CPU", "stream\n"), ("load_test", "template-id: load\n")]);
 
@@ -247,7 +271,7 @@ mod tests {
             fs::write(path, text).expect("written");
         };
 
-        let error = read(dir.path()).err().expect("an empty directory is refused");
+        let error = read(dir.path(), false).err().expect("an empty directory is refused");
         assert_eq!(error, "it has none of the folders templates, tasks and handlers");
 
         for path in [
@@ -271,7 +295,7 @@ mod tests {
         std::os::unix::fs::symlink("b.tick", dir.path().join("tasks/link.tick")).expect("linked");
         std::os::unix::fs::symlink("nowhere", dir.path().join("tasks/broken.tick")).expect("linked");
 
-        let contents = read(dir.path()).expect("it is read");
+        let contents = read(dir.path(), false).expect("it is read");
         let paths: Vec<&str> = contents.files.iter().map(|file| file.path.as_str()).collect();
         assert_eq!(
             paths,

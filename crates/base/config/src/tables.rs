@@ -7,6 +7,7 @@ mod influxdb;
 mod inputs;
 mod messengers;
 mod pagers;
+mod prometheus;
 mod scraping;
 mod server;
 
@@ -27,6 +28,7 @@ pub use pagers::{
     Alerta, Alertmanager, Bigpanda, Incidentio, Jira, Opsgenie, Opsgenie2, Pagerduty, Pagerduty2, Pushover,
     Victorops,
 };
+pub use prometheus::Prometheus;
 pub use scraping::Scraper;
 pub use server::{
     Alert, Auth, ConfigOverride, Deadman, Fluxtask, Http, Load, Logging, Replay, Reporting, Stats, Storage,
@@ -69,6 +71,8 @@ tables! {
         /// InfluxDB clusters to subscribe to, query and write to. If several are enabled, exactly one must be
         /// the default.
         influxdb "influxdb": Vec<Influxdb> = vec![Influxdb::default()], elements("name");
+        /// Stores with Prometheus' query API, in which rule files are evaluated. The first one is the default.
+        prometheus "prometheus": Vec<Prometheus> = Vec::new(), own;
         /// The server's log.
         logging "logging": Logging = Logging::default();
         /// Configuration overrides through the API.

@@ -21,6 +21,11 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|error| explain(text, &error))
 }
 
+/// Parses each document of a text, except for empty ones.
+pub fn parse_documents<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, SyntaxError> {
+    serde_saphyr::from_multiple_with_options(text, options()).map_err(|error| explain(text, &error))
+}
+
 /// Templating tools end a file with `---`, which begins an empty second document.
 pub(crate) fn without_final_separator(text: &str) -> &str {
     let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');

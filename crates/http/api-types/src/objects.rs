@@ -291,6 +291,16 @@ objects! {
         warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
     Tables { tables: Vec<String>, }
+    RuleFiles {
+        /// The names of the `[[prometheus]]` sections.
+        stores: Vec<String>,
+        files: Vec<RuleFileSummary>,
+    }
+    RuleFileSummary {
+        name: String,
+        /// The IDs of the tasks of its groups.
+        tasks: Vec<String>,
+    }
     AppliedRoutes {
         changed: bool,
         warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",

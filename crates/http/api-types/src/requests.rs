@@ -129,6 +129,17 @@ objects! {
         dry_run: bool as "Option<bool>",
     }
 
+    NewRuleFile {
+        /// As in a Prometheus rule file.
+        #[schemars(example = serde_json::json!([{ "name": "hosts", "rules": [{ "alert": "Down", "expr": "up == 0" }] }]))]
+        groups: Value as "Vec<Map<String, Value>>",
+        /// The name of a `[[prometheus]]` section. Defaults to the first one.
+        store: String as "Option<String>",
+        /// Evaluates the rules without notifying or writing.
+        shadow: bool as "Option<bool>",
+        dry_run: bool as "Option<bool>",
+    }
+
     NewUser {
         name: String,
         password: String,

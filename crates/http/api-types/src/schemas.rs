@@ -28,6 +28,29 @@ schemas! {
         pattern: String,
         /// Members of the objects in a list; `id` and `link` are always there
         fields: Vec<String>,
+        /// Only rules of this kind: `alert` or `record`
+        r#type: String,
+        /// Only rules with one of these names
+        #[schemars(rename = "rule_name[]")]
+        rule_name: Vec<String>,
+        /// Only rule groups with one of these names
+        #[schemars(rename = "rule_group[]")]
+        rule_group: Vec<String>,
+        /// Only rule files with one of these names
+        #[schemars(rename = "file[]")]
+        file: Vec<String>,
+        /// Only rules whose labels match one of these selectors
+        #[schemars(rename = "match[]")]
+        selector: Vec<String>,
+        /// Leaves out the alerts of the rules
+        #[schemars(rename = "exclude_alerts")]
+        exclude_alerts: bool,
+        /// The most rule groups in one response
+        #[schemars(rename = "group_limit")]
+        group_limit: u32,
+        /// The `groupNextToken` of the previous response
+        #[schemars(rename = "group_next_token")]
+        group_next_token: String,
         /// Objects to leave out at the beginning
         offset: u32,
         /// Ready only with quorum

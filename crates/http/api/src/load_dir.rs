@@ -1,5 +1,5 @@
-//! The load directory (`[load]`): files that define templates, tasks, topic handlers, the routing tree, tables and recurring
-//! silences. It is loaded at the start and on SIGHUP. What a file has defined is deleted when the file is gone.
+//! The load directory (`[load]`): files that define templates, tasks, topic handlers, the routing tree, tables, recurring
+//! silences and Prometheus rules. It is loaded at the start and on SIGHUP. What a file has defined is deleted when the file is gone.
 //!
 //! Members of a cluster may have the same directory, or get new versions of it one after another. The catalog remembers
 //! which versions of a file were loaded (`catalog::load_dir`), so that a member never restores an older one.
@@ -69,7 +69,8 @@ impl LoadDir {
         }
 
         let path = self.path.clone();
-        let read = tokio::task::spawn_blocking(move || load_dir::read(&path)).await;
+        let has_store = !engine.stores().0.is_empty();
+        let read = tokio::task::spawn_blocking(move || load_dir::read(&path, has_store)).await;
         let (report, done) = match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(contents) => {
                 let restores = is_requested || engine.catalog().members().next().is_none();

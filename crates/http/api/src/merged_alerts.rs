@@ -5,7 +5,7 @@ use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
 use alert_types::{Ack, Change, Labels, LostDelivery, Role};
 use alerting::groups::{Group, GroupName};
-use alerting::received::RECEIVED;
+use alerting::record::has_prometheus_alerts;
 use alerting::{Alert, Alerting};
 use catalog::Catalog;
 use model::{Level, Name, Time};
@@ -166,7 +166,7 @@ pub fn matchers(expressions: &[String]) -> Result<Vec<Matcher>, ApiError> {
 
 /// The labels that the alert had after a change.
 pub fn history_labels<'a>(alerting: &'a Alerting, topic: &'a str, change: &'a Change) -> Labels<'a> {
-    let is_received = change.task.is_empty() && change.topics.iter().any(|topic| **topic == *RECEIVED);
-    let severity = if is_received { "" } else { alerting.severities().label(change.level) };
+    let is_prometheus = change.topics.iter().any(|topic| has_prometheus_alerts(topic, &change.task));
+    let severity = if is_prometheus { "" } else { alerting.severities().label(change.level) };
     Labels { task: &change.task, severity, ..Labels::new(topic, &change.id, change.level, &change.tags) }
 }

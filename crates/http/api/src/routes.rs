@@ -21,9 +21,11 @@ mod metrics;
 mod openapi;
 mod pending;
 mod pprof;
+mod prometheus;
 mod recordings;
 mod replays;
 mod routing;
+mod rule_files;
 mod service_tests;
 mod sideload;
 mod silences;
@@ -155,6 +157,11 @@ fn api_routes() -> Vec<Route> {
         api(Method::PUT, "/kapacitor/v1/alerts/topics/{topic}/handlers/{id}", topics::handlers::replace, "Replace a handler").takes::<NewHandler>().gives::<Handler>(),
         api(Method::DELETE, "/kapacitor/v1/alerts/topics/{topic}", topics::delete, "Delete a topic").done()
             .also("/kapacitor/v1/alerts/topics/{topic}/handlers/{id}", "Delete a handler").done(),
+        api(Method::GET, "/kapacitor/v1/rules", rule_files::list, "List the Prometheus rule files and the stores").gives::<RuleFiles>(),
+        api(Method::GET, "/kapacitor/v1/rules/{name}", rule_files::show, "Show a Prometheus rule file").gives::<Object>(),
+        api(Method::PUT, "/kapacitor/v1/rules/{name}", rule_files::replace, "Create or replace a Prometheus rule file").takes::<NewRuleFile>().done(),
+        api(Method::DELETE, "/kapacitor/v1/rules/{name}", rule_files::delete, "Delete the groups of a Prometheus rule file").done(),
+
         api(Method::GET, "/kapacitor/v1/tables", tables::list, "List the tables that sideload nodes can read").gives::<Tables>(),
         api(Method::GET, "/kapacitor/v1/tables/{name}", tables::show, "Show a table").gives::<Table>(),
         api(Method::PUT, "/kapacitor/v1/tables/{name}", tables::replace, "Create or replace a table").takes::<TableRows>().done(),
@@ -213,6 +220,9 @@ fn api_routes() -> Vec<Route> {
         api(Method::GET, "/-/ready", admin::health, "Check the server's health, as in Alertmanager").gives::<Health>().status::<Health>(503),
         api(Method::HEAD, "/-/ready", admin::health, "Check the server's health, as in Alertmanager").empty(200).empty(503),
         api(Method::POST, "/-/reload", alertmanager::reload, "Reload the load directory, as Alertmanager reloads its file").gives::<Loaded>().status::<Object>(500),
+        api(Method::GET, "/api/v1/rules", prometheus::rules, "List the rule groups as Prometheus does").query("type rule_name[] rule_group[] file[] match[] exclude_alerts group_limit group_next_token").gives::<Object>().errors::<Object>(),
+        api(Method::GET, "/api/v1/alerts", prometheus::alerts, "List the alerts of the rule groups as Prometheus does").gives::<Object>().errors::<Object>(),
+        api(Method::GET, "/api/v1/status/buildinfo", prometheus::build_info, "Show the version as Prometheus does").gives::<Object>(),
         api(Method::GET, "/api/v2/status", alertmanager::status, "Show the status as Alertmanager does").gives::<Object>().errors::<String>(),
         api(Method::GET, "/api/v2/receivers", alertmanager::receivers, "List the topics as Alertmanager's receivers").gives::<Vec<Object>>().errors::<String>(),
         api(Method::GET, "/api/v2/alerts", alertmanager::alerts, "List alerts as Alertmanager does").query("filter receiver active silenced inhibited").gives::<Vec<Object>>().errors::<String>(),

@@ -27,6 +27,8 @@ pub struct Detail {
     pub is_stopped: bool,
     /// The condition that set the level. Empty if it is not known.
     pub condition: String,
+    /// For an alert of a Prometheus rule: the rule's number in its group.
+    pub rule_number: Option<usize>,
     pub chart: Option<Chart>,
     /// The page's parameters, with the `range` of the chart.
     pub query: Query,
@@ -107,7 +109,10 @@ pub fn alert(detail: &Detail) -> Markup {
                         (figure(chart))
                         @if detail.query.get("range") == "24h" { p.meta { "Each point is the worst value of an hour." } }
                     },
-                    None => p.empty { "No chart: only recent alerts of tasks that compare a number have one." },
+                    None => @match detail.rule_number {
+                        Some(number) => p { a href=(page(&["tasks", &detail.task, &number.to_string()], &[])) { "Chart of its rule" } },
+                        None => p.empty { "No chart: only recent alerts of tasks that compare a number have one." },
+                    },
                 }
             }
             section { (description(detail)) }

@@ -21,6 +21,7 @@ pub mod noisy;
 pub mod receivers;
 pub mod routing;
 pub mod rule;
+pub mod rule_group;
 pub mod setup;
 pub mod silences;
 pub mod start;

@@ -87,7 +87,7 @@ pub fn task(task: &Task) -> Markup {
             @if !task.missing.is_empty() { p.error { "No statistics from " (shown(&task.missing.join(", "))) "." } }
         }
         (facts(task))
-        div.actions { @if task.may_change { (switches(task)) } }
+        div.actions { @if task.may_change { (switches(&task.id, task.state)) } }
         section #groups { @if let Some(groups) = &task.groups { (rule::groups(&task.id, groups)) } }
         div { (lists(task)) }
         section #variables data-mine { @if let Some(script) = &task.script { (variables(task, script)) } }
@@ -118,18 +118,17 @@ fn facts(task: &Task) -> Markup {
     }
 }
 
-fn switches(task: &Task) -> Markup {
-    let (action, name) =
-        if task.state == State::Disabled { ("enable", "Enable") } else { ("disable", "Disable") };
+pub(crate) fn switches(id: &str, state: State) -> Markup {
+    let (action, name) = if state == State::Disabled { ("enable", "Enable") } else { ("disable", "Disable") };
     html! {
         form.actions method="post" {
             button name="do" value=(action) { (name) }
-            a href=(page(&[], &[("task", &task.id)])) { "Alerts of this task" }
+            a href=(page(&[], &[("task", id)])) { "Alerts of this task" }
         }
         details.delete {
             summary { "Delete" }
             form.box method="post" {
-                p { "The task " b { (shown(&task.id)) } " will be deleted, with its script and node state. Its firing alerts are resolved after a grace period, unless the setting orphan-grace is 0s." }
+                p { "The task " b { (shown(id)) } " will be deleted, with its script and node state. Its firing alerts are resolved after a grace period, unless the setting orphan-grace is 0s." }
                 button.danger name="do" value="delete" { "Delete this task" }
             }
         }

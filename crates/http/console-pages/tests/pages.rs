@@ -131,6 +131,7 @@ fn alert() -> Markup {
     let error = evil();
 
     let page = console_pages::alert::alert(&console_pages::alert::Detail {
+        rule_number: None,
         alert: row(),
         since: 1,
         task: evil(),

@@ -105,6 +105,7 @@ fn detail(server: &Server, firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) ->
         task: source.task.to_string(),
         is_stopped: catalog.task(&source.task).is_some_and(|task| task.status == Status::Disabled),
         condition,
+        rule_number: firing.prometheus_rule(found).map(|(number, _)| number),
         details: state.description().to_owned(),
         runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
         annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
@@ -130,7 +131,9 @@ fn quick_silences(
 
     // A tag hides the derived label with its name.
     let rule = match labels.tags.get("alertname") {
-        Some(name) if labels.task.is_empty() => Some(equal("alertname", name)),
+        Some(name) if labels.task.is_empty() || found.alert.source.is_prometheus() => {
+            Some(equal("alertname", name))
+        }
         _ if labels.task.is_empty() || labels.tags.get("task").is_some() => None,
         _ => Some(equal("task", labels.task)),
     };

@@ -151,12 +151,32 @@ impl<'c> FiringAlerts<'c> {
 
     /// The condition of the alert's level, and the fields of the point that reached it.
     pub fn cause(&self, found: &TopicAlert<'_>) -> (String, Map<String, Value>) {
+        if let Some((_, expr)) = self.prometheus_rule(found) {
+            return (expr, Map::new());
+        }
+
         let cause = found.changes().next().and_then(|(number, _)| self.catalog.history().cause(number));
         let task = self.server.engine.running_task(&found.alert.source.task);
         (
             task.and_then(|task| task.condition(found.topic, found.alert.level())).unwrap_or_default(),
             cause.and_then(|cause| serde_json::from_str(&cause.fields).ok()).unwrap_or_default(),
         )
+    }
+
+    /// The Prometheus rule of an alert: its number in its group, from 1, and its expression.
+    pub fn prometheus_rule(&self, found: &TopicAlert<'_>) -> Option<(usize, String)> {
+        let Alert { source, tags, .. } = found.alert;
+        let task = self.server.engine.running_task(&source.task)?;
+        let rules = &task.rule_group()?.task.group.rules;
+
+        // Rules with one name differ in labels such as `severity`.
+        let has_label = |(name, value): (&String, &String)| {
+            value.contains("{{") || tags.get(name).unwrap_or_default() == value
+        };
+        let at = rules
+            .iter()
+            .position(|rule| *rule.alert == *source.measurement && rule.labels.iter().all(has_label))?;
+        Some((at + 1, rules[at].expr.clone()))
     }
 
     pub fn row(&self, found: &TopicAlert<'_>) -> console_pages::alerts::Alert {

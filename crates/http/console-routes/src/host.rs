@@ -26,7 +26,8 @@ pub async fn host(server: &Server, request: &PageRequest) -> Result<Page, Reply>
     }
 
     let matchers = rule::matchers_of(&TagSet::new([(tag, name)]));
-    let rules = insight::why_all(&server.engine, &matchers, None, why::RULES_MAX).await?;
+    let rules =
+        insight::why_all(&server.engine, &matchers, None, why::RULES_MAX, insight::RuleScope::Active).await?;
     let mut host = Host {
         name: name.to_owned(),
         matcher: matchers.join(" "),

@@ -1,11 +1,12 @@
 //! Gathers tasks and their nodes.
 
 use super::firing::{FiringAlerts, distinct};
-use super::{Page, PageRequest, rule, script, trial, variables};
+use super::task_state::{health, state};
+use super::{Page, PageRequest, rule, rule_group, script, trial, variables};
 use alert_types::{Change, LostDelivery};
 use api::Server;
 use api::reply::Reply;
-use catalog::{Dbrp, Status};
+use catalog::Dbrp;
 use console_pages::Place;
 use console_pages::graph::Node;
 use console_pages::node::History;
@@ -20,6 +21,7 @@ use hashbrown::HashMap;
 use model::Name;
 use offline::plots::thresholds_near;
 use pipeline::graph::Graph;
+use prometheus_rules::GroupTask;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -27,23 +29,6 @@ use std::time::Duration;
 
 /// Reasons that the page of a task has.
 const REASONS_MAX: usize = 50;
-
-fn state(view: &TaskView) -> State {
-    match view.task.status {
-        Status::Disabled => State::Disabled,
-        Status::Enabled if view.executing() && !view.is_failing() => State::Runs,
-        Status::Enabled => State::Fails,
-    }
-}
-
-/// The state in a list, and what is wrong. `diagnoses` are those of the task.
-fn health(view: &TaskView, diagnoses: Vec<String>) -> (State, String) {
-    match (state(view), diagnoses.into_iter().next()) {
-        (State::Disabled, _) => (State::Disabled, String::new()),
-        (State::Runs, Some(diagnosis)) => (State::Warns, diagnosis),
-        (state, _) => (state, view.error()),
-    }
-}
 
 /// The ids of the enabled tasks that do not run, or that fail on every point.
 pub async fn failing(server: &Server) -> Vec<String> {
@@ -134,6 +119,10 @@ pub async fn task(
     unsaved: Option<UnsavedEdit>,
 ) -> Result<Page, Reply> {
     let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
+    if let Some(group) = GroupTask::of_script(&view.task.script) {
+        return Ok(rule_group::group(server, request, &view, &group).await);
+    }
+
     let groups = async {
         if !view.executing() {
             return None;
@@ -250,10 +239,14 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
 }
 
 pub async fn node(server: &Arc<Server>, request: &PageRequest, id: &str, name: &str) -> Result<Page, Reply> {
+    if let Some(group) = GroupTask::of_script(&server.engine.stored_task(id)?.script) {
+        let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
+        return rule_group::rule(server, request, &view, &group, name).await;
+    }
+
     let running = server.engine.running_task(id);
     let Some(running) = running else {
         // Without a run there are no results.
-        server.engine.catalog().task(id).ok_or(engine::TaskError::NoTask)?;
         return Err(Reply::see_other(&console_pages::url::page(&["tasks", id], &[])));
     };
 

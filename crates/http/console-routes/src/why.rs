@@ -21,7 +21,14 @@ pub async fn why(server: &Server, request: &PageRequest) -> Page {
         let matchers: Vec<String> = search::split(query.get("q")).into_iter().map(str::to_owned).collect();
         let at = api::fields::past(query.get("at"), zone)?;
         if task.is_empty() {
-            return Ok(insight::why_all(&server.engine, &matchers, at, RULES_MAX).await?);
+            return Ok(insight::why_all(
+                &server.engine,
+                &matchers,
+                at,
+                RULES_MAX,
+                insight::RuleScope::Watching,
+            )
+            .await?);
         }
         Ok(WhyAll {
             rules: vec![insight::why(&server.engine, task, &matchers, at).await?],

@@ -340,6 +340,7 @@ fn shown(request: &Request) -> Option<(EffectKind, String, String)> {
             what: Influx::Select { .. } | Influx::Flux { .. } | Influx::Dropped { .. },
             ..
         }
+        | Request::Rules(_)
         | Request::Agent { .. } => {
             return None;
         }
@@ -351,6 +352,6 @@ pub fn accepted(request: &Request) -> Vec<u8> {
     match request {
         Request::Post { .. } => http_post::encode_response(200, &[]),
         Request::Influx { .. } => influxdb_out::encode_response(&Ok(())),
-        Request::Scale { .. } | Request::Agent { .. } => Vec::new(),
+        Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) => Vec::new(),
     }
 }

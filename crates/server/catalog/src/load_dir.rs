@@ -35,6 +35,8 @@ pub enum Definition {
     /// Needs cluster version 4, like the variants below.
     Table(Name),
     Silence(Name),
+    /// A Prometheus rule file. Needs cluster version 5.
+    Rules(Name),
 }
 
 /// A file as a member has found and loaded it.

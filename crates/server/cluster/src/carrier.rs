@@ -96,6 +96,8 @@ pub mod kind {
     pub const TIME: u32 = 46;
     /// Asks which tasks have had points with some tags.
     pub const WATCHERS: u32 = 47;
+    /// Asks for the status of rule groups.
+    pub const RULE_GROUPS: u32 = 48;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

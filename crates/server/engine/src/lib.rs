@@ -25,6 +25,7 @@ mod overrides;
 mod pending;
 mod retries;
 mod routes;
+pub mod rule_files;
 mod samples;
 mod script_queue;
 mod scripts;
@@ -43,6 +44,7 @@ pub mod write;
 
 pub use catalog::WITNESS;
 pub use effects::clusters::{Clusters as InfluxClusters, Subscriptions, UdpSettings};
+pub use effects::prometheus;
 pub use effects::scale::Scalers;
 pub use engine::Engine;
 pub use error::TaskError;
@@ -52,6 +54,7 @@ pub use member::cardinality::{
 };
 pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
+pub use member::host::queries::GetRuleGroups;
 pub use member::options::{
     self, ClusterOptions, ConfiguredServices, IsolationOptions, Options, ServiceFactory,
 };

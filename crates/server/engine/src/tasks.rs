@@ -152,6 +152,10 @@ impl Engine {
     fn check_start(&self, task: &Arc<Task>) -> Result<(), TaskError> {
         self.reject_cycles([task])?;
         self.check_running([task])?;
+        if let Some(rules) = task.rule_group() {
+            self.check_group(&rules.task)?;
+        }
+
         let effects = &self.host.effects;
         let mut definitions = task.graph.nodes.iter().map(|node| &node.definition);
 
@@ -191,6 +195,12 @@ impl Engine {
         task: &catalog::Task,
         task_master: &str,
     ) -> Result<(Arc<Task>, Definition), TaskError> {
+        if prometheus_rules::GroupTask::is_script(&task.script) {
+            return Err(TaskError::invalid(
+                "a rule group cannot be recorded or replayed: test its file with promtool",
+            ));
+        }
+
         let definition = Definition { memory_max: None, ..self.definition(task).await };
         let tasks = &self.host.recovery.tasks;
         let built = self.compile(|| tasks.build_unsharded(&definition, task_master)).await;

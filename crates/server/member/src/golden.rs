@@ -58,6 +58,7 @@ fn calls(samples: &mut Samples) {
     call::<GetTrends>(samples, "GetTrends");
     call::<GetRecent>(samples, "GetRecent");
     call::<GetArrivals>(samples, "GetArrivals");
+    call::<GetRuleGroups>(samples, "GetRuleGroups");
     call::<GetCardinality>(samples, "GetCardinality");
     call::<GetTrace>(samples, "GetTrace");
     call::<GetLatest>(samples, "GetLatest");

@@ -150,9 +150,23 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     let find_table = Box::new(move |name: &str| {
         for_tables.upgrade()?.catalog.read_recursive().tables().get(name).cloned()
     });
+    let for_levels = Arc::downgrade(&replicated);
+    let level_of_severity = Box::new(move |severity: &str| match for_levels.upgrade() {
+        Some(replicated) => replicated.catalog.read_recursive().alerting().severities().level(severity),
+        None => model::Level::Critical,
+    });
+
     let gate = deliverer.gate().clone();
-    let home = Home { find_table, find_task, gate, stopping: stopping.subscribe(), requests: to_server };
-    let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, influx, agents, scalers);
+    let home = Home {
+        find_table,
+        find_task,
+        level_of_severity,
+        gate,
+        stopping: stopping.subscribe(),
+        requests: to_server,
+    };
+    let services = effects::Services { influx, stores: options.stores.clone(), agents, scalers };
+    let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, services);
 
     // Start the workers.
     let world: Arc<dyn World> = effects.clone();

@@ -93,6 +93,8 @@ pub struct Options {
     pub services: handler::Services,
     pub influx: Clusters,
     pub scalers: Scalers,
+    /// The stores of rule groups.
+    pub stores: effects::prometheus::Stores,
     /// Rebuilds the services, InfluxDB clients and scalers when the configuration in `services` is overridden.
     pub configure: ServiceFactory,
     /// The user-defined functions, by name.
@@ -240,6 +242,7 @@ impl Options {
             services: handler::Services::default(),
             influx: Clusters::default(),
             scalers: Scalers::default(),
+            stores: effects::prometheus::Stores::default(),
             configure: ServiceFactory::new(only_handlers),
             functions: BTreeMap::new(),
             exposed_handlers: Vec::new(),

@@ -22,6 +22,9 @@ use tokio::time::{Instant, sleep, timeout};
 /// Orphans in one command.
 const BATCH_MAX: usize = 500;
 
+/// The alerts of a removed rule end after this many intervals, as those of Prometheus do.
+const RULE_INTERVALS: u32 = 4;
+
 /// Shortest time between two searches.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -109,14 +112,59 @@ impl Definitions {
     }
 }
 
+/// How long the orphans of a task wait for a successor.
+enum Delay {
+    /// The task's window and pending period, in addition to the grace period.
+    TimeToFire(Duration),
+    /// Instead of the grace period.
+    RuleGroup(Duration),
+}
+
+impl Delay {
+    fn of(task: &pipeline::Task) -> Delay {
+        match task.rule_group() {
+            Some(rules) => {
+                Delay::RuleGroup(RULE_INTERVALS * Duration::from_nanos(rules.interval().unsigned_abs()))
+            }
+            None => Delay::TimeToFire(task.graph.time_to_fire()),
+        }
+    }
+}
+
+/// For each name of an alerting Prometheus rule: the tasks that have one, and how long it needs to fire there.
+#[derive(Default)]
+struct RunningRules(BTreeMap<Name, Vec<(Name, Duration)>>);
+
+impl RunningRules {
+    fn of<'a>(tasks: impl Iterator<Item = &'a pipeline::Task>) -> RunningRules {
+        let mut running = RunningRules::default();
+        for task in tasks {
+            let Some(rules) = task.rule_group() else { continue };
+            for (_, rule) in rules.iter().filter(|(_, rule)| rule.is_alerting()) {
+                let nanos = rule.pending_period().saturating_add(rules.interval());
+                let tasks = running.0.entry(rule.name().into()).or_default();
+                tasks.push((task.id.clone(), Duration::from_nanos(nanos.unsigned_abs())));
+            }
+        }
+        running
+    }
+
+    /// A rule that has moved to another group is pending there, and its old alerts must last until it fires.
+    fn time_to_fire_elsewhere(&self, rule: &str, task: &str) -> Duration {
+        let elsewhere = self.0.get(rule).into_iter().flatten().filter(|(other, _)| **other != *task);
+        elsewhere.map(|(_, time)| *time).max().unwrap_or_default()
+    }
+}
+
 #[derive(Default)]
 struct Timers {
     /// As of the last search.
     definitions: Definitions,
     /// When each revision of an alert was first found without a source, for each delay that its reasons need.
     since: BTreeMap<(AlertKey, u64, Duration), Instant>,
-    /// The window and pending period of each task, which are still needed after it is deleted.
-    periods: BTreeMap<Name, Duration>,
+    /// The delay of each task, which is still needed after it is deleted.
+    delays: BTreeMap<Name, Delay>,
+    rules: RunningRules,
     /// The converted summaries that have had a source since the upgrade. The others are only listed.
     converted: BTreeSet<AlertKey>,
     /// When to search again for the last events of replaced runs, which follow the edit.
@@ -131,8 +179,9 @@ impl Timers {
         let grace = host.options.orphan_grace;
         let tasks = host.runs.known.lock().tasks.clone();
         let catalog = host.catalog();
-        self.periods.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
-        self.periods.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), task.graph.time_to_fire())));
+        self.delays.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
+        self.delays.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), Delay::of(task))));
+        self.rules = RunningRules::of(tasks.values().map(|(_, task)| &**task));
 
         let definitions = Definitions::of(&catalog);
         if definitions != self.definitions {
@@ -143,7 +192,11 @@ impl Timers {
         }
 
         self.next = self.follow_up.filter(|at| *at > now);
-        let ttls = host.expiry_ttls(&tasks);
+        let mut ttls = host.expiry_ttls(&tasks);
+
+        // A rule group ends its groups itself, without a TTL.
+        let rule_groups = tasks.iter().filter(|(_, (_, task))| task.rule_group().is_some());
+        ttls.extend(rule_groups.map(|(id, _)| (id.clone(), Duration::ZERO)));
         let Findings { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
 
@@ -157,7 +210,7 @@ impl Timers {
     fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
         let now = Instant::now();
         let before = std::mem::take(&mut self.since);
-        candidates.retain(|Candidate { orphan, expiry }| {
+        candidates.retain(|Candidate { orphan, measurement, expiry }| {
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);
             if expiry.is_some() && !all_responded {
@@ -168,12 +221,16 @@ impl Timers {
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
 
-            // A series that reports has a group from its first point, so an expiry need not wait for the rule to fire again.
-            let wait = match expiry {
-                Some(expiry) => expiry.ttl,
-                None => self.periods.get(&orphan.key.task).copied().unwrap_or_default(),
+            let wait = match (self.delays.get(&orphan.key.task), expiry) {
+                (Some(Delay::RuleGroup(wait)), _) => {
+                    wait.saturating_add(self.rules.time_to_fire_elsewhere(measurement, &orphan.key.task))
+                }
+                // A series that reports has a group from its first point, so an expiry need not wait for the rule to fire again.
+                (_, Some(expiry)) => grace.saturating_add(expiry.ttl),
+                (Some(Delay::TimeToFire(time)), None) => grace.saturating_add(*time),
+                (None, None) => grace,
             };
-            let due = since.checked_add(grace.saturating_add(wait));
+            let due = since.checked_add(wait);
             self.next = self.next.into_iter().chain(due).min();
             due.is_some_and(|due| due <= now)
         });

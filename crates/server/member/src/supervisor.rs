@@ -292,17 +292,25 @@ async fn start(
 fn restored(catalog: &Catalog, task: &Task) -> RestoredLevels {
     let mut restored = RestoredLevels::default();
     // A task continues the alerts that another has left in its topic, but not those of one that runs beside it.
-    let is_own = |(_, alert): &(_, &alerting::Alert)| {
-        alert.source.task == task.id || catalog.run(&alert.source.task).is_none()
-    };
+    let is_own =
+        |alert: &&alerting::Alert| alert.source.task == task.id || catalog.run(&alert.source.task).is_none();
+
+    // All rule groups share one topic, so it is read once, and not for each of their nodes.
+    let mut by_topic: BTreeMap<&str, Vec<&alerting::Alert>> = BTreeMap::new();
+    for name in task.alerts.iter().flat_map(|alert| [&alert.named, &alert.anonymous]).flatten() {
+        let firing = catalog.topic(name).into_iter().flat_map(|topic| topic.firing());
+        by_topic.entry(name).or_insert_with(|| firing.map(|(_, alert)| alert).filter(is_own).collect());
+    }
 
     for alert in &task.alerts {
+        let rule = task.alert_rule(&alert.node);
         let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
-        let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
         let firing: BTreeMap<_, _> = topics
-            .flat_map(|topic| topic.firing())
-            .filter(is_own)
-            .map(|(_, alert)| (&alert.state.id, alert))
+            .into_iter()
+            .flatten()
+            .flat_map(|name| &by_topic[name])
+            .filter(|record| rule.is_none_or(|rule| rule.name == record.source.measurement))
+            .map(|record| (&record.state.id, *record))
             .collect();
 
         for (id, record @ alerting::Alert { state, source, .. }) in firing {

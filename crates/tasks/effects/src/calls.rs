@@ -113,7 +113,7 @@ impl Effects {
                 self.respond(call, true, autoscale::encode_response(&Err(why.to_owned()))).await;
             }
             // Never rejected: their nodes bound the queue.
-            Request::Agent { .. } => {}
+            Request::Agent { .. } | Request::Rules(_) => {}
         }
     }
 
@@ -169,6 +169,7 @@ async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
             // A stopped task must not scale anything.
             Request::Scale { .. } if !runs => effects.reject(call, "the task does not run").await,
             Request::Scale { resource, change } => effects.scale(call, resource, *change).await,
+            Request::Rules(request) => effects.call_rules(call, request).await,
             // Agent calls are not queued here.
             Request::Agent { .. } => {}
         }

@@ -66,8 +66,8 @@ impl Default for Clusters {
     }
 }
 
-/// The budget for the responses of all InfluxDBs. It survives configuration changes.
-fn response_budget() -> Arc<MemoryBudget> {
+/// The budget for the responses to all queries. It survives configuration changes.
+pub(crate) fn response_budget() -> Arc<MemoryBudget> {
     static BUDGET: OnceLock<Arc<MemoryBudget>> = OnceLock::new();
     BUDGET.get_or_init(|| MemoryBudget::of(MemoryPlan::of_process(), Share::InfluxResponses, 0)).clone()
 }

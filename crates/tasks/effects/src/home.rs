@@ -24,6 +24,8 @@ pub struct Home {
     pub find_table: Box<FindTable>,
     /// Finds a running task by its id.
     pub find_task: Box<FindTask>,
+    /// The level that the routing tree gives to a value of the label `severity`.
+    pub level_of_severity: Box<dyn Fn(&str) -> model::Level + Send + Sync>,
     pub gate: Arc<handler::trial::Gate>,
     pub stopping: watch::Receiver<bool>,
     /// Requests wait here until the server has opened. Each sender awaits its reply, which bounds the queue.

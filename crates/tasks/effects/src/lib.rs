@@ -1,5 +1,5 @@
-//! Side effects of tasks: HTTP calls ([`calls`]), autoscaling ([`scale`]), agents of user-defined functions ([`agents`]),
-//! points written back to the server ([`loopback`]) and sideload sources ([`source`]). Only the member that runs a shard
+//! Side effects of tasks: HTTP calls ([`calls`]), rule groups ([`prometheus`]), autoscaling ([`scale`]), agents of
+//! user-defined functions ([`agents`]), points written back to the server ([`loopback`]) and sideload sources ([`source`]). Only the member that runs a shard
 //! executes them, off the shard's thread, so that neither a slow endpoint nor a slow shard blocks the others.
 
 pub mod agents;
@@ -11,6 +11,7 @@ mod lanes;
 mod loopback;
 pub mod outlet;
 mod posts;
+pub mod prometheus;
 pub mod scale;
 pub mod source;
 mod trial;
@@ -29,6 +30,7 @@ use outlet::Outlet;
 use parking_lot::Mutex;
 use pipeline::node::{Call, Log, LogLevel, Request, Write};
 use pipeline::reasons::NodeError;
+use prometheus::{Stores, WrittenSeries};
 use scale::Scalers;
 use shard::backlog::Backlog;
 use shard::world::{Checkpoint, World};
@@ -50,6 +52,8 @@ pub struct Effects {
     calls: Lanes,
     pub influx: ArcSwap<Clusters>,
     pub scalers: ArcSwap<Scalers>,
+    pub stores: Stores,
+    written: WrittenSeries,
     pub agents: Agents,
     /// How often each shard has started or stopped on this member.
     terms: Vec<AtomicU64>,
@@ -64,6 +68,14 @@ pub struct Effects {
     sources: Mutex<Vec<source::CachedSources>>,
 }
 
+/// The configured services that tasks call.
+pub struct Services {
+    pub influx: Clusters,
+    pub stores: Stores,
+    pub agents: Agents,
+    pub scalers: Scalers,
+}
+
 impl Effects {
     /// Client writes wait while more than `bytes_max` bytes of loopback points are queued. Requires a tokio runtime.
     pub fn new(
@@ -71,10 +83,9 @@ impl Effects {
         bytes_max: usize,
         (home, outlet): (Home, Outlet),
         reads_sources: bool,
-        influx: Clusters,
-        agents: Agents,
-        scalers: Scalers,
+        services: Services,
     ) -> Arc<Effects> {
+        let Services { influx, stores, agents, scalers } = services;
         Arc::new_cyclic(|weak| Effects {
             weak: weak.clone(),
             home,
@@ -83,6 +94,8 @@ impl Effects {
             calls: Lanes::new(bytes_max),
             influx: ArcSwap::from_pointee(influx),
             scalers: ArcSwap::from_pointee(scalers),
+            stores,
+            written: WrittenSeries::default(),
             agents,
             terms: (0..shards).map(|_| AtomicU64::default()).collect(),
             loopback_queues: (0..shards).map(|_| LoopbackQueue::default()).collect(),
@@ -231,6 +244,7 @@ impl World for Effects {
     fn end(&self, shard: u32) {
         self.terms[shard as usize].fetch_add(1, Relaxed);
         self.calls.forget(shard);
+        self.written.forget(shard);
         self.agents.forget(shard);
         self.loopback_queues[shard as usize].forget(&self.backlog);
     }

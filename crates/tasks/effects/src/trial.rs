@@ -18,7 +18,8 @@ impl Effects {
                 (SideEffectKind::Scaling, format!("{resource} from {old} to {new} replicas"))
             }),
             Request::Influx { what, .. } => influx_effect(what),
-            Request::Agent { .. } => None,
+            // An evaluation asks the gate before each of its writes.
+            Request::Agent { .. } | Request::Rules(_) => None,
         };
 
         let Some((kind, description)) = effect else { return false };

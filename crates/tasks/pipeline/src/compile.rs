@@ -7,10 +7,13 @@ use crate::graph::{Graph, GraphNode};
 use crate::node::handlers::InlineKind;
 use crate::node::{Definition, Kind};
 use crate::nodes;
+use crate::nodes::alert::{Alert, AlertRule};
 use crate::nodes::deadman::{self, Deadman};
 use crate::nodes::noop::Noop;
+use crate::nodes::rule_group::{self, RuleGroup};
 use crate::nodes::udf::Udf;
 use crate::nodes::udf::data::Functions;
+use prometheus_rules::Rules;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use tick::ast::{Ident, Link, Program, Span};
@@ -59,7 +62,10 @@ pub fn compile_with(
     let mut builder = Builder::new(task_type, deadman, handlers, functions);
     let evaluated = tick::evaluate(program, &mut builder, supplied, mode)?;
     let whole = |why: String| Diagnostic::plain(codes::PIPELINE, Span::default(), why);
-    if let Some(switch) = deadman.switch()
+
+    // A rule group sends nothing while all is well.
+    let is_rule_group = builder.nodes.iter().any(|node| node.downcast::<RuleGroup>().is_some());
+    if let Some(switch) = deadman.switch().filter(|_| !is_rule_group)
         && let Some(source) = builder.root(source_kind(task_type).name)
     {
         builder.deadman(source.0 as usize, &switch).map_err(|refused| match refused {
@@ -105,7 +111,7 @@ fn followers(parent: &GraphNode) -> impl Iterator<Item = &'static Kind> {
     nodes::all().filter(move |kind| match kind.name {
         "stats" | "deadman" => true,
         "from" => is_stream_source,
-        "query" | "queryFlux" => is_batch_source,
+        "query" | "queryFlux" | "ruleGroup" => is_batch_source,
         _ => !source && !sink,
     })
 }
@@ -198,8 +204,16 @@ impl<'a> Builder<'a> {
             (kind.create)(&call)?
         };
 
+        let any: &dyn Any = &*definition;
+        if let Some(RuleGroup(rules)) = any.downcast_ref() {
+            // Its argument is not among its calls, so that it keeps its state through any edit.
+            let rules = rules.clone();
+            let source = self.add(kind, definition, parents);
+            self.rule_alerts(source, &rules)?;
+            return Ok(Value::Object(ObjectId(source as u32)));
+        }
+
         let at = {
-            let any: &dyn Any = &*definition;
             match any.downcast_ref::<Deadman>() {
                 Some(switch) => self.deadman(parents[0], switch)?,
                 None if std::ptr::eq(kind, &nodes::stats::KIND) => self.tap(parents[0], definition),
@@ -293,6 +307,30 @@ impl<'a> Builder<'a> {
         let name = format!("{}{}", self.nodes[tapped].stem(), self.nodes[tapped].number);
         self.set_all(alert, switch.alert(&name, self.deadman))?;
         Ok(alert)
+    }
+
+    /// Adds a `where` and an alert for each alerting rule of a group. The filter has the rule's key, so a reload finds the
+    /// alert's state wherever the rule has moved.
+    fn rule_alerts(&mut self, source: usize, rules: &Rules) -> Result<(), ArgumentError> {
+        for (key, rule) in rules.iter().filter(|(_, rule)| rule.is_alerting()) {
+            if self.nodes.len() >= NODES_MAX {
+                return Err(format!(
+                    "a group can have {} alerting rules at most: split it",
+                    NODES_MAX / 2 - 1
+                )
+                .into());
+            }
+
+            let condition = rule_group::filter(key);
+            let filter =
+                self.add(&nodes::r#where::KIND, create(&nodes::r#where::KIND, &condition)?, vec![source]);
+            write_call(&mut self.nodes[filter].calls, nodes::r#where::KIND.name, &condition);
+
+            let alert = Alert::of_rule(AlertRule { key, name: rule.alert.as_str().into() });
+            let alert = self.add(&nodes::alert::KIND, Box::new(alert), vec![filter]);
+            self.set_all(alert, rule_group::alert(&rules.task, key, rule))?;
+        }
+        Ok(())
     }
 
     fn set(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, ArgumentError> {

@@ -7,7 +7,7 @@ use crate::edge::EdgeKind;
 use crate::group::Group;
 use crate::node::{Call, NodeResponse, Write};
 use crate::nodes::udf::data::{Data, Functions, Info};
-use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, sideload, udf};
+use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, rule_group, sideload, udf};
 use crate::partition::Placement;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
@@ -52,6 +52,7 @@ const NODES: &[(&str, &str)] = &[
     ("noop", "STREAM|stats(1s)"),
     ("query", "batch|query('SELECT v FROM db.rp.m').period(1s).every(1s)"),
     ("queryFlux", "batch|queryFlux('from(bucket: \"b\")').every(1s)"),
+    ("ruleGroup", r#"batch|ruleGroup('{"file":"f","store":"","shadow":false,"group":{"name":"g"}}')"#),
     ("sample by count", "STREAM|sample(2)"),
     ("sample by time", "STREAM|sample(2s)"),
     ("shift", "STREAM|shift(1s)"),
@@ -225,6 +226,11 @@ fn responses(samples: &mut Samples) {
         query::response::RecordedBatch::response(batch.as_ref(), &"task".into(), &"node".into()).bytes
     };
     samples.generated("recorded batch", recorded, from_bytes);
+    samples.generated(
+        "rule results",
+        rule_group::evaluation::Part::encode,
+        rule_group::evaluation::Part::decode,
+    );
     samples.generated("sideload response", sideload::Content::encode, sideload::Content::decode);
     samples.generated("UDF response", udf::response::Part::encode, udf::response::Part::decode);
     let encoded = |data: &Data| {

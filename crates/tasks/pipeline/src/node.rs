@@ -28,7 +28,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use effects::{
-    Call, Effects, Influx, Log, LogLevel, NodeResponse, Platform, Request, Resource, ToAgent, Write,
+    Call, Effects, Influx, Log, LogLevel, NodeResponse, Platform, Request, Resource, RulesRequest, ToAgent,
+    Write,
 };
 pub use server::{Endpoint, Isolation, Server};
 

@@ -34,6 +34,7 @@ pub mod mark_duplicates;
 pub mod noop;
 pub mod query;
 pub mod query_flux;
+pub mod rule_group;
 pub mod sample;
 pub mod shift;
 pub mod sideload;
@@ -79,6 +80,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &mark_duplicates::KIND,
         &query::KIND,
         &query_flux::KIND,
+        &rule_group::KIND,
         &sample::KIND,
         &shift::KIND,
         &sideload::KIND,

@@ -115,7 +115,9 @@ impl<'a> Reach<'a> {
     pub fn resolves_on_expiry(&self) -> bool {
         let nodes = &self.task.graph.nodes;
         let deletes = |at: usize| nodes[at].downcast::<Barrier>().is_some_and(|barrier| barrier.delete);
-        nodes[self.node].downcast::<Alert>().is_some_and(|alert| alert.resolve_on_expiry)
+        nodes[self.node]
+            .downcast::<Alert>()
+            .is_some_and(|alert| alert.resolve_on_expiry || alert.rule.is_some())
             && !self.id_depends_on_member()
             && !self.above.iter().any(|(at, _)| deletes(*at))
     }

@@ -2,7 +2,7 @@
 //! unchanged.
 
 use crate::fusion::{Half, half};
-use crate::graph::Graph;
+use crate::graph::{Graph, GraphNode};
 use crate::node::Effects;
 use crate::nodes::alert::{Alert, continue_clocks};
 use crate::nodes::join;
@@ -62,13 +62,18 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
 
     let grouping =
         |task: &Task, node: usize| task.operators[node].as_ref().map(|operator| operator.by_in.clone());
+    let rule_key = |node: &GraphNode| Some(node.downcast::<Alert>()?.rule.as_ref()?.key);
     let is_continued = |&node: &usize| {
         let before = &old.graph.nodes[node];
         let now = &new.graph.nodes[node];
         let has_clocks = now
             .downcast::<Alert>()
             .is_some_and(|alert| alert.pending_period() > 0 || alert.resolve_on_expiry);
-        has_clocks && before.calls == now.calls && grouping(old, node) == grouping(new, node)
+
+        // A Prometheus rule changes its topic when it leaves shadow mode.
+        let is_same =
+            before.calls == now.calls || rule_key(before).is_some_and(|key| Some(key) == rule_key(now));
+        has_clocks && is_same && grouping(old, node) == grouping(new, node)
     };
 
     let is_reset = |node: &usize| kept[*node].is_none() && !kept.contains(&Some(*node));

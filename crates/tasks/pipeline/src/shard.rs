@@ -10,6 +10,7 @@ mod lifetime;
 mod moving;
 mod observed;
 mod queries;
+mod rule_groups;
 mod series;
 mod summaries;
 mod tasks;

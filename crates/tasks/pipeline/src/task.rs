@@ -10,7 +10,7 @@ use crate::lookback::Lookback;
 use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
-use crate::nodes::alert::Alert;
+use crate::nodes::alert::{Alert, AlertRule};
 use crate::nodes::query::Query;
 use crate::nodes::window::Window;
 use crate::partition::Placement;
@@ -18,6 +18,7 @@ use crate::stats::NodeStats;
 use jiff::tz::TimeZone;
 use lambda::RequiredTags;
 use model::{Level, Name, Origin, Time};
+use prometheus_rules::Rules;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -104,6 +105,8 @@ pub struct Task {
     pub loopbacks: Vec<Target>,
     /// The queries of a batch task, in order: the node, and its query.
     pub queries: Vec<(Name, Box<dyn PastRuns>)>,
+    /// For the task of a Prometheus rule group: the node that evaluates it, and its rules.
+    pub rules: Option<(usize, Arc<Rules>)>,
     /// Sources that must be read when it starts.
     pub sideloads: Vec<Sideload>,
     /// Its nodes may make many points of one, so an entry goes through them in small pieces.
@@ -203,6 +206,7 @@ impl Task {
             alerts: Vec::new(),
             loopbacks: Vec::new(),
             queries: Vec::new(),
+            rules: None,
             sideloads: Vec::new(),
             multiplies: (0..graph.nodes.len()).any(|at| multiplies(&graph, at)),
             bytes: 0,
@@ -316,8 +320,25 @@ impl Task {
             Need::Loopback(target) => self.loopbacks.push(target),
             Need::Query(runs) => self.queries.push((self.names[at].clone(), runs)),
             Need::Sideload(sideload) => self.sideloads.push(sideload),
+            Need::Rules(rules) => {
+                if self.rules.replace((at, rules)).is_some() {
+                    return Err("a task can have only one rule group".to_owned());
+                }
+                // The node ends its groups itself.
+                self.group_ttl = Some(0);
+            }
         }
         Ok(())
+    }
+
+    pub fn rule_group(&self) -> Option<&Arc<Rules>> {
+        self.rules.as_ref().map(|(_, rules)| rules)
+    }
+
+    /// The Prometheus rule that an alert node stands for.
+    pub fn alert_rule(&self, node: &str) -> Option<&AlertRule> {
+        let at = self.names.iter().position(|name| **name == *node)?;
+        self.graph.nodes[at].downcast::<Alert>()?.rule.as_ref()
     }
 
     /// True if the task may need points of that origin.

@@ -6,7 +6,6 @@ use super::{ApplyContext, Decision, Disposition, QueueChanges, TopicDecision, Ve
 use crate::hold::INHIBITOR_GRACE;
 use crate::log::digest;
 use crate::outbox::NewDelivery;
-use crate::received::RECEIVED;
 use crate::record::{self, Origin};
 use crate::rejoin::MemberMode;
 use crate::{Alert, AlertKey, Alerting, HoldScope, Order};
@@ -243,8 +242,8 @@ impl Alerting {
         step.before = allocation.unlisted_level.unwrap_or(step.before);
         let verdicts = self.offer_to_handlers(publication, &step, &mut alert);
 
-        let is_routed =
-            *topic == *RECEIVED || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
+        let is_routed = record::is_always_routed(&topic)
+            || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
         if is_routed && alert.is_firing() {
             alert.phase.routed.get_or_insert_with(|| event.tags.clone());
         }

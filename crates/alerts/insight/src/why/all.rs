@@ -1,12 +1,13 @@
 //! Asks `why` of all rules that watch a host.
 
-use super::{Explanation, explain, suggest, tag_matchers};
+use super::{Explanation, RuleScope, explain, suggest, tag_matchers};
 use api_types::WhyAll;
 use catalog::Status;
 use engine::summaries::watchers;
 use engine::{Engine, TaskError};
 use futures::StreamExt;
 use model::Time;
+use pipeline::Task;
 
 /// Tasks that are explained at a time. Each asks all shards.
 const CONCURRENT_MAX: usize = 8;
@@ -17,12 +18,16 @@ const SEARCHED_MAX: usize = 20;
 /// Disabled tasks that a note names.
 const NAMED_MAX: usize = 10;
 
-/// Explains at most `rules_max` rules.
+/// With more alerting Prometheus rules, the store is asked only about those that are named. Each rule needs a few queries.
+const ASKED_RULES_MAX: usize = 300;
+
+/// Explains at most `rules_max` tasks. `scope` selects among the rules of Prometheus rule groups.
 pub async fn why_all(
     engine: &Engine,
     matchers: &[String],
     at: Option<Time>,
     rules_max: usize,
+    scope: RuleScope,
 ) -> Result<WhyAll, TaskError> {
     let parsed = tag_matchers(matchers)?;
     if parsed.is_empty() {
@@ -39,13 +44,23 @@ pub async fn why_all(
     }
     enabled.retain(|id| engine.running_task(id).is_none_or(|task| !task.alerts.is_empty()));
 
+    let groups =
+        enabled.iter().filter_map(|id| engine.running_task(id)).filter(|task| task.rule_group().is_some());
+    let rule_count: usize = groups.map(|task| task.alerts.len()).sum();
+    let names_rule = parsed.iter().any(|(name, _)| name == "alertname");
+    let scope = if rule_count > ASKED_RULES_MAX && !names_rule { RuleScope::Active } else { scope };
+
     let mut candidates = enabled.clone();
     if let Some(watchers) = watchers(&engine.host, &*engine.membership, matchers).await {
-        candidates.retain(|id| watchers.contains(id) || engine.running_task(id).is_none());
+        // The shards know only those series of a rule group that have had an alert.
+        let is_known = |task: &Task| task.rule_group().is_none() || scope == RuleScope::Active;
+        candidates.retain(|id| {
+            watchers.contains(id) || engine.running_task(id).is_none_or(|task| !is_known(&task))
+        });
     }
 
     let mut explained = futures::stream::iter(candidates)
-        .map(|id| async move { explain(engine, &id, matchers, at).await })
+        .map(|id| async move { explain(engine, &id, matchers, at, scope).await })
         .buffered(CONCURRENT_MAX);
 
     let mut all = WhyAll::default();
@@ -74,6 +89,13 @@ pub async fn why_all(
                 break;
             }
         }
+    }
+
+    if scope == RuleScope::Active && !engine.stores().0.is_empty() {
+        all.notes.push(
+            "Prometheus rules are listed only while they have an alert. kapacitor why RULE asks their store."
+                .to_owned(),
+        );
     }
 
     all.notes.extend(unchecked_note(unchecked));

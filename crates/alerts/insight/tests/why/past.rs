@@ -242,6 +242,9 @@ async fn the_answer_is_about_the_host_in_question_and_its_own_threshold() {
     assert_eq!(why("team=none").await.stop.as_deref(), Some("no-points"));
     assert_eq!(why("host=db3").await.notes[0], "No group has host=db3. Did you mean host=db03?");
 
-    let all = insight::why_all(&member.engine, &["host=db03".to_owned()], None, 10).await.expect("an answer");
+    let all =
+        insight::why_all(&member.engine, &["host=db03".to_owned()], None, 10, insight::RuleScope::Watching)
+            .await
+            .expect("an answer");
     assert_eq!(Vec::from_iter(all.rules.iter().map(|why| &*why.task)), ["cpu", "pending"]);
 }

@@ -1,6 +1,7 @@
 //! The functions and methods of Alertmanager's templates.
 
 use super::{Alerts, Data, Labels, Pair};
+use prometheus_rules::templates::{WRONG_ARGUMENTS, call_shared, text};
 use std::collections::BTreeMap;
 use template::{Collections, Content, Extension, List, MarkedText, Origin, Time, TimeZone, Value};
 use typed_arena::Arena;
@@ -68,22 +69,13 @@ impl Extension for Data {
         args: &[Value<'a>],
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
-        let regex =
-            |pattern: &Value<'_>| tick::re2::compile(text(pattern)?).map_err(|error| error.to_string());
         let result = match (function, args) {
-            ("toUpper", [value]) => text(value)?.to_uppercase(),
-            ("toLower", [value]) => text(value)?.to_lowercase(),
             ("title", [value]) => title(text(value)?),
             ("trimSpace", [value]) => text(value)?.trim().to_owned(),
             ("join", [separator, list]) => strings(list)?.join(text(separator)?),
-            ("match", [pattern, value]) => return Ok(Value::Bool(regex(pattern)?.is_match(text(value)?))),
-            ("safeHtml", [value]) => return Ok(Value::Safe(Content::Html, text(value)?.to_owned().into())),
             ("safeUrl", [value]) => return Ok(Value::Safe(Content::Url, text(value)?.to_owned().into())),
             ("urlUnescape", [value]) => {
                 gofmt::url::unescape(text(value)?, true).ok_or("invalid URL escape")?.into_owned()
-            }
-            ("reReplaceAll", [pattern, new, value]) => {
-                regex(pattern)?.replace_all(text(value)?, text(new)?).into_owned()
             }
             ("stringSlice", values) => {
                 values.iter().try_for_each(|item| text(item).map(drop))?;
@@ -106,15 +98,12 @@ impl Extension for Data {
             ("since", [Value::Time(time)]) => {
                 return Ok(Value::Duration(Time::from_unix_nanos(self.now).sub(*time)));
             }
-            ("humanizeDuration", [value]) => {
-                humanized(seconds(value).ok_or("expected a number or a duration")?)
-            }
             ("toJson", [value]) => {
                 let mut json = String::new();
                 template::json::encode(&mut json, value).map_err(|_| "the value has no JSON form")?;
                 json
             }
-            _ => return Err(WRONG_ARGUMENTS.to_owned()),
+            _ => return call_shared(function, args),
         };
         Ok(Value::Str(result.into()))
     }
@@ -187,8 +176,6 @@ impl Extension for Data {
     }
 }
 
-const WRONG_ARGUMENTS: &str = "wrong number or types of arguments";
-
 /// Such as `alertname=Down, host=db1`.
 pub(super) fn joined(labels: &Value<'_>) -> String {
     let parts: Vec<String> =
@@ -226,10 +213,6 @@ fn replaced(pattern: &str, replacement: &str, input: &MarkedText) -> Option<Mark
 
     marked.push_part(input, end..input.text().len());
     Some(marked)
-}
-
-fn text<'v>(value: &'v Value<'_>) -> Result<&'v str, String> {
-    value.text().ok_or_else(|| format!("expected string; got {}", value.type_name()))
 }
 
 fn strings(value: &Value<'_>) -> Result<Vec<String>, String> {
@@ -273,31 +256,4 @@ fn title(text: &str) -> String {
         is_in_word = c.is_alphanumeric() || (is_in_word && "_'.:".contains(c));
     }
     out
-}
-
-fn seconds(value: &Value<'_>) -> Option<f64> {
-    match value {
-        Value::Duration(nanos) => Some(*nanos as f64 / 1e9),
-        Value::Float(number) => Some(*number),
-        other => other.integer().map(|number| number as f64).or_else(|| other.text()?.parse().ok()),
-    }
-}
-
-/// Such as `1d 2h 3m 4s` or `1.5ms`.
-fn humanized(seconds: f64) -> String {
-    let sign = if seconds < 0.0 { "-" } else { "" };
-    let whole = seconds.abs() as u64;
-    if whole >= 60 {
-        let parts =
-            [(whole / 86_400, 'd'), (whole / 3600 % 24, 'h'), (whole / 60 % 60, 'm'), (whole % 60, 's')];
-        let parts =
-            parts.iter().skip_while(|(count, _)| *count == 0).map(|(count, unit)| format!("{count}{unit}"));
-        return format!("{sign}{}", parts.collect::<Vec<_>>().join(" "));
-    }
-
-    let units = [(1.0, "s"), (1e3, "ms"), (1e6, "us"), (1e9, "ns")];
-    let (factor, unit) =
-        units.into_iter().find(|(factor, _)| seconds.abs() * factor >= 1.0).unwrap_or(units[0]);
-    let rounded: f64 = format!("{:.3e}", seconds * factor).parse().unwrap_or(seconds);
-    format!("{rounded}{unit}")
 }

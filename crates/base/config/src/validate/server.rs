@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Checks;
 use super::addresses::{bind, peer, url};
 use super::secret::strong;
-use crate::tables::{Config, Influxdb};
+use crate::tables::{Config, Influxdb, Prometheus};
 
 /// Levels of the log; WARN and OFF are Kapacitor's old names.
 const LEVELS: [&str; 5] = ["DEBUG", "INFO", "WARN", "ERROR", "OFF"];
@@ -61,9 +61,10 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     let absolute = Path::new(&config.load.dir).is_absolute();
     checks.require(!config.load.enabled || absolute, "load.dir", "must be an absolute path");
     influxdb(&config.influxdb, checks);
+    prometheus(&config.prometheus, checks);
     inputs(config, checks);
     statistics(config, checks);
-    heartbeat(&config.farad.heartbeat_url, checks);
+    optional_http_url("farad.heartbeat-url", &config.farad.heartbeat_url, checks);
     functions(config, checks);
     cluster(config, checks);
 }
@@ -103,6 +104,24 @@ fn influxdb(clusters: &[Influxdb], checks: &mut Checks) {
         checks.one_of(&key("compression"), &cluster.compression, &["gzip", "none"]);
         checks.require((0..=65_535).contains(&cluster.http_port), &key("http-port"), "must be a port, or 0");
         checks.require(cluster.udp_buffer >= 0, &key("udp-buffer"), "must not be negative");
+    }
+}
+
+fn prometheus(stores: &[Prometheus], checks: &mut Checks) {
+    checks.distinct("prometheus", "name", stores.iter().map(|store| store.name.as_str()));
+    for (index, store) in stores.iter().enumerate() {
+        let key = |name: &str| format!("prometheus[{index}].{name}");
+        checks.filled(&key("url"), &store.url);
+        optional_http_url(&key("url"), &store.url, checks);
+        optional_http_url(&key("remote-write-url"), &store.remote_write_url, checks);
+
+        let pair = store.ssl_cert.is_empty() == store.ssl_key.is_empty();
+        checks.require(pair, &key("ssl-cert"), "certificate and key must be given together");
+        checks.require(
+            (1..=10_000).contains(&store.concurrency),
+            &key("concurrency"),
+            "must be from 1 to 10000",
+        );
     }
 }
 
@@ -146,14 +165,10 @@ fn statistics(config: &Config, checks: &mut Checks) {
     checks.require(deadman, "deadman.interval", "must be more than 0");
 }
 
-fn heartbeat(address: &str, checks: &mut Checks) {
+fn optional_http_url(key: &str, address: &str, checks: &mut Checks) {
     let is_http = ["http://", "https://"].iter().any(|scheme| address.starts_with(scheme));
-    checks.require(
-        address.is_empty() || is_http,
-        "farad.heartbeat-url",
-        "must start with http:// or https://",
-    );
-    checks.accept("farad.heartbeat-url", url(address));
+    checks.require(address.is_empty() || is_http, key, "must start with http:// or https://");
+    checks.accept(key, url(address));
 }
 
 fn functions(config: &Config, checks: &mut Checks) {

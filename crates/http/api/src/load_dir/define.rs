@@ -32,6 +32,7 @@ pub enum Content {
     Routes(Value),
     Table { name: Name, rows: Table },
     Silence(SilenceSpec),
+    Rules { name: Name, file: prometheus_rules::RuleFile },
 }
 
 /// Adds a warning for each setting that has no effect. `root` is the load directory.
@@ -91,6 +92,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             name: id.into(),
             rows: offline::rows::read(Path::new(&file.path), &file.text, warnings)?,
         },
+        (Kind::Rules, _) => Content::Rules { name: id.into(), file: config::rule_file::read(&file.text)? },
         (Kind::Silence, _) => {
             let mut request = config::silence_file::read(&file.text, warnings)?;
             request.insert("id".to_owned(), id.into());
@@ -115,6 +117,7 @@ impl Content {
             Content::Flux { name, .. } => Definition::Flux(name.clone()),
             Content::Routes(_) => Definition::Routes,
             Content::Table { name, .. } => Definition::Table(name.clone()),
+            Content::Rules { name, .. } => Definition::Rules(name.clone()),
             Content::Silence(spec) => Definition::Silence(spec.id.clone()),
         }
     }
@@ -125,6 +128,7 @@ impl Content {
         let engine = &*jobs.engine;
         match self {
             Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
+            Content::Rules { name, file } => engine.set_rule_file(&name, file).await,
             Content::Silence(spec) => define_silence(engine, spec).await,
             Content::Routes(document) => {
                 let applied = engine.set_routes(document, false).await?;
@@ -216,6 +220,7 @@ pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
         Definition::Template(_)
         | Definition::Flux(_)
         | Definition::Routes
+        | Definition::Rules(_)
         | Definition::Silence(_)
         | Definition::Table(_) => Vec::new(),
         Definition::Task(id) => {
@@ -237,6 +242,7 @@ pub async fn delete(jobs: &Jobs, definition: &Definition) -> Result<(), TaskErro
         Definition::Handler { topic, id } => engine.delete_handler(topic, id).await,
         Definition::Flux(name) => flux::delete(jobs, name).await,
         Definition::Routes => engine.delete_routes().await,
+        Definition::Rules(name) => engine.delete_rule_file(name).await,
         Definition::Table(name) => engine.delete_table(name).await,
         Definition::Silence(id) => engine.end_silence(id, None).await,
     }

@@ -1,4 +1,4 @@
-//! Changes of tasks and templates.
+//! Changes of tasks, templates and rule files.
 
 use super::Actor;
 use crate::error::ApiError;
@@ -8,6 +8,7 @@ use catalog::{Task, Template};
 use engine::{Engine, NewTask, ReloadSummary, TaskChange, TaskError};
 use http::Method;
 use model::Name;
+use prometheus_rules::RuleFile;
 use std::sync::Arc;
 
 impl Actor {
@@ -48,6 +49,18 @@ impl Actor {
         let actor = self.clone();
         let id = id.to_owned();
         self.detached(async move { actor.engine().delete_task(&id).await }).await
+    }
+
+    pub async fn set_rule_file(&self, name: String, file: RuleFile) -> Result<(), ApiError> {
+        self.authorize(&Method::PUT, &format!("/rules/{name}"))?;
+        let actor = self.clone();
+        self.detached(async move { actor.engine().set_rule_file(&name, file).await }).await
+    }
+
+    pub async fn delete_rule_file(&self, name: String) -> Result<(), ApiError> {
+        self.authorize(&Method::DELETE, &format!("/rules/{name}"))?;
+        let actor = self.clone();
+        self.detached(async move { actor.engine().delete_rule_file(&name).await }).await
     }
 
     pub async fn create_template(

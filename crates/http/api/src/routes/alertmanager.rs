@@ -255,7 +255,7 @@ fn show(
         inhibited: alert.is_inhibited(now),
         inhibited_by: alert.inhibited_by(now).map(|source| routed_fingerprint(alerting, source)),
         acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
-        annotations: if source.is_received() { annotations.clone() } else { TagSet::empty() },
+        annotations: if source.is_prometheus() { annotations.clone() } else { TagSet::empty() },
         end: expiry.unwrap_or(now.saturating_add(ASSUMED_DURATION)),
     }
 }

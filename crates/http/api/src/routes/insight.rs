@@ -28,7 +28,10 @@ pub async fn why(call: Call) -> Result<Reply, Reply> {
 /// GET /alerts/why/all
 pub async fn why_all(call: Call) -> Result<Reply, Reply> {
     let (matchers, at) = question(&call)?;
-    Ok(Reply::object(insight::why_all(&call.server.engine, &matchers, at, usize::MAX).await?))
+    Ok(Reply::object(
+        insight::why_all(&call.server.engine, &matchers, at, usize::MAX, insight::RuleScope::Watching)
+            .await?,
+    ))
 }
 
 /// GET /alerts/timeline

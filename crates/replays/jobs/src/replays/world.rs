@@ -115,8 +115,8 @@ impl World for ReplayWorld {
                     );
                 (influxdb_out::encode_response(&written), written.map_err(|refused| refused.why))
             }
-            // Agent calls go through `call_agent`, and a replay never scales anything.
-            Request::Scale { .. } | Request::Agent { .. } => (Vec::new(), Ok(())),
+            // Agent calls go through `call_agent`, and a replay never scales anything or has a rule group.
+            Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) => (Vec::new(), Ok(())),
         }
     }
 

@@ -342,7 +342,7 @@ fn check(
 ) -> Result<ScriptInfo, TaskError> {
     // Errors in the script take precedence over those in the request.
     let ScriptInfo { kind, dbrps: in_script } = ScriptInfo::of(compile_script(script, vars, functions)?);
-    if in_script.is_empty() && dbrps.is_empty() {
+    if in_script.is_empty() && dbrps.is_empty() && !prometheus_rules::GroupTask::is_script(script) {
         return Err(TaskError::NoDbrp);
     }
     if !in_script.is_empty() && !dbrps.is_empty() {

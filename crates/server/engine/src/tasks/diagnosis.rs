@@ -49,10 +49,12 @@ impl Evidence<'_> {
     }
 }
 
-/// What the members have seen of the writes.
+/// What the members have seen of the writes, and of the stores of rule groups.
 pub struct Writes {
     ingress: Vec<Ingress>,
     arrivals: BTreeMap<Place, Measurement>,
+    /// Why a rule fails, by the task of its group.
+    rule_failures: BTreeMap<Name, String>,
 }
 
 /// The `from` nodes that get no points because they read the wrong place. The task need not run yet.
@@ -80,8 +82,16 @@ impl Engine {
 
     /// Asks the other members once, for any number of calls to [`Self::diagnose_with`].
     pub async fn writes(&self) -> Writes {
-        let (ingress, arrivals) = tokio::join!(self.ingress(), self.arrivals());
-        Writes { ingress, arrivals }
+        self.writes_for(None).await
+    }
+
+    /// With the status of only one task's rule group, if `task` is given.
+    async fn writes_for(&self, task: Option<Name>) -> Writes {
+        let groups = self.rule_groups(crate::GetRuleGroups { task, with_alerts: false });
+        let (ingress, arrivals, groups) = tokio::join!(self.ingress(), self.arrivals(), groups);
+        let rule_failures =
+            groups.iter().filter_map(|group| Some((group.id.clone(), group.failure()?))).collect();
+        Writes { ingress, arrivals, rule_failures }
     }
 
     /// The diagnoses that are cheap enough for a list of all tasks.
@@ -90,6 +100,7 @@ impl Engine {
         let evidence = Evidence { view, task, arrivals: &writes.arrivals };
 
         let mut found = misplaced_sources(view, &writes.ingress);
+        found.extend(writes.rule_failures.get(&task.id).cloned());
         found.extend(input::misspelled_references(&evidence));
         found.extend(groups::absent_tags(&evidence));
         found.extend(groups::unmatched_joins(&evidence));
@@ -100,7 +111,7 @@ impl Engine {
     /// All diagnoses. This asks the other members and the shards.
     pub async fn diagnose(&self, view: &TaskView) -> Vec<String> {
         let Some(task) = executing(view) else { return Vec::new() };
-        let mut found = self.diagnose_with(view, &self.writes().await);
+        let mut found = self.diagnose_with(view, &self.writes_for(Some(task.id.clone())).await);
 
         for node in groups::shared_alerts(task) {
             let (rows, _) = self.shown(&task.id, node).await;
@@ -114,6 +125,13 @@ impl Engine {
 
 /// The alert nodes that neither notify, nor inhibit, nor feed other nodes.
 fn without_receiver(catalog: &Catalog, task: &Task) -> Vec<String> {
+    if let Some(rules) = task.rule_group() {
+        let is_routed = catalog.routes().is_some() || has_receiver(catalog, rules.task.topic());
+        let lacks_receiver = !is_routed && !rules.task.shadow && !task.alerts.is_empty();
+        let advice = "its rules notify nobody: apply a routing tree with kapacitor routes apply";
+        return Vec::from_iter(lacks_receiver.then(|| advice.to_owned()));
+    }
+
     let diagnosis = |alert: &pipeline::task::AlertTopics| {
         let node = &task.graph.nodes[task.names.iter().position(|name| **name == *alert.node)?];
         if alert.anonymous.is_some() || !node.children.is_empty() || node.definition.is_known_by_name() {

@@ -86,7 +86,7 @@ impl Engine {
     }
 
     /// Waits until this member knows all tasks that run.
-    pub(super) async fn wait_for_runs(&self) -> Result<(), TaskError> {
+    pub(crate) async fn wait_for_runs(&self) -> Result<(), TaskError> {
         let known = self.catalog().applied();
         let routed = tokio::time::timeout(SETTLE_TIMEOUT, self.host.wait_routed(known)).await.is_ok();
         if !routed {
@@ -97,7 +97,7 @@ impl Engine {
     }
 
     /// The run of a task, unless it has failed.
-    pub(super) fn running(&self, id: &str) -> Option<Arc<Task>> {
+    pub(crate) fn running(&self, id: &str) -> Option<Arc<Task>> {
         let task = self.host.router.task(id)?;
         (task.failure().is_none() && self.catalog().run(id).is_some()).then_some(task)
     }

@@ -121,6 +121,9 @@ impl Engine {
 
         self.reject_cycles(restarts.iter().map(|restart| &restart.now))?;
         self.check_running(restarts.iter().map(|restart| &restart.now))?;
+        for rules in restarts.iter().filter_map(|restart| restart.now.rule_group()) {
+            self.check_group(&rules.task)?;
+        }
         self.check_disk_space()?;
 
         let template = template(&new_id, kind, script);

@@ -12,6 +12,7 @@ use futures::future::join_all;
 use model::Name;
 use pipeline::endpoint::EndpointRow;
 use pipeline::node::LiveSearch;
+use pipeline::nodes::rule_group::status::GroupStatus;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use pipeline::{Shard, Task};
@@ -111,7 +112,41 @@ impl Call for GetLive {
 /// How long the search for expired alerts waits for a busy worker.
 const LIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The status of the rule groups that the member evaluates. Needs cluster version 5.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct GetRuleGroups {
+    /// `None` selects all.
+    pub task: Option<Name>,
+    pub with_alerts: bool,
+}
+
+impl GetRuleGroups {
+    pub fn selects(&self, task: &Name) -> bool {
+        self.task.as_ref().is_none_or(|wanted| wanted == task)
+    }
+}
+
+impl Call for GetRuleGroups {
+    type Response = BTreeMap<Name, GroupStatus>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::RULE_GROUPS);
+}
+
+/// How long a request for rule groups waits for a busy worker.
+const RULE_GROUPS_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl Host {
+    pub async fn rule_groups(&self, request: &GetRuleGroups) -> BTreeMap<Name, GroupStatus> {
+        let request = request.clone();
+        let read = move |shard: &Shard| {
+            let copy = |status: &GroupStatus| {
+                if request.with_alerts { status.clone() } else { status.without_alerts() }
+            };
+            let selected = shard.rule_groups().filter(|(task, _)| request.selects(task));
+            selected.map(|(task, status)| (task.clone(), copy(status))).collect::<Vec<_>>()
+        };
+        self.read_shards(RULE_GROUPS_TIMEOUT, read).await.into_iter().flat_map(|(_, groups)| groups).collect()
+    }
+
     /// The result of `read` for each local shard, with the shard's number. A worker that is busy for longer than `limit`
     /// is left out.
     pub(crate) async fn read_shards<T: Send + 'static>(
@@ -227,6 +262,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, call: GetTrace| async move { host.trace(&call).await });
     calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
     calls.serve(host, |host, call: GetLive| async move { host.live(&call).await });
+    calls.serve(host, |host, call: GetRuleGroups| async move { host.rule_groups(&call).await });
     calls.serve(host, |host, GetTargets| async move { host.targets.all() });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });

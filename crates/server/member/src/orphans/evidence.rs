@@ -25,6 +25,8 @@ pub struct Findings {
 
 pub struct Candidate {
     pub orphan: Orphan,
+    /// For an alert of a Prometheus rule, that is the rule's name.
+    pub measurement: Name,
     /// Set if the alert has a source unless its group is gone, which only the shards know.
     pub expiry: Option<Expiry>,
 }
@@ -117,9 +119,15 @@ impl<'a> Evidence<'a> {
                 }
 
                 let expiry = if reason.is_none() { self.expiry(alert) } else { None };
-                if let Some(reason) = reason.or(expiry.as_ref().map(|_| GROUP_EXPIRED)) {
+                let expired =
+                    if alert.source.is_prometheus() { "its rule no longer yields it" } else { GROUP_EXPIRED };
+                if let Some(reason) = reason.or(expiry.as_ref().map(|_| expired)) {
                     let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };
-                    found.candidates.push(Candidate { orphan, expiry });
+                    found.candidates.push(Candidate {
+                        orphan,
+                        measurement: alert.source.measurement.clone(),
+                        expiry,
+                    });
                 }
             }
         }

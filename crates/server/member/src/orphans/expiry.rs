@@ -21,7 +21,7 @@ pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &
         let call = GetLive(Arc::new(alerts), search);
         let (mut shards, responses) = join(host.live(&call), membership.call_all(&call)).await;
         shards.extend(responses.values().flatten());
-        candidates.retain(|Candidate { orphan, expiry }| {
+        candidates.retain(|Candidate { orphan, expiry, .. }| {
             let mut live = shards.iter().filter_map(|(_, live)| live.get(&orphan.key.task));
             expiry.is_none() || !live.any(|ids| ids.contains(&*orphan.key.id))
         });
@@ -36,7 +36,7 @@ pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &
 
 fn expiring(candidates: &[Candidate]) -> ExpiringAlerts {
     let mut alerts = ExpiringAlerts::new();
-    for Candidate { orphan, expiry } in candidates {
+    for Candidate { orphan, expiry, .. } in candidates {
         let Some(expiry) = expiry else { continue };
         let of_task = alerts.entry(orphan.key.task.clone()).or_default();
         of_task.insert(orphan.key.id.to_string(), expiry.alert.clone());

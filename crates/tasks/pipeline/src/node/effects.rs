@@ -2,7 +2,7 @@
 
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
-use model::{Event, Identity, Name, Time};
+use model::{Event, Identity, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use std::fmt;
@@ -90,6 +90,21 @@ pub enum Request {
     /// Reads how many replicas a resource has. With `change`, it gets the second number of them if it still has the
     /// first. The response is encoded by [`crate::nodes::autoscale::encode_response`].
     Scale { resource: Resource, change: Option<(i64, i64)> },
+    /// For the store of the task's rule group. Needs cluster version 5.
+    Rules(RulesRequest),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum RulesRequest {
+    /// Writes `alert_series`, and evaluates the task's rules in order. The response consists of
+    /// [`crate::nodes::rule_group::evaluation::Part`]s.
+    Evaluate {
+        time: Time,
+        /// The labels and values of `ALERTS` and `ALERTS_FOR_STATE`.
+        alert_series: Vec<(TagSet, f64)>,
+    },
+    /// The group has stopped, so the series that it has written are stale.
+    End { time: Time },
 }
 
 /// A platform that runs replicas.

@@ -5,6 +5,7 @@ use super::effects::Influx;
 use jiff::tz::TimeZone;
 use lambda::Lambda;
 use model::{Name, Origin, Time};
+use prometheus_rules::Rules;
 use std::sync::Arc;
 
 /// Something that the server must provide while a node runs.
@@ -25,6 +26,8 @@ pub enum Need {
     Query(Box<dyn PastRuns>),
     /// Content that must be read before the task starts.
     Sideload(Sideload),
+    /// A store that evaluates Prometheus rules.
+    Rules(Arc<Rules>),
 }
 
 /// The points that a `from` below the source selects.

@@ -24,7 +24,7 @@ mod watched;
 
 pub use conflict::CONFLICT;
 pub use gaps::DataGap;
-pub(crate) use memory::continue_clocks;
+pub(crate) use memory::{Standing, continue_clocks, standing};
 pub use watched::Thresholds;
 
 use crate::args::{Args, ArgumentError, Duration};
@@ -40,6 +40,7 @@ use inhibiting::InhibitingOperator;
 use marks::Marks;
 use memory::Flapping;
 use model::{Event, Level, Name};
+use prometheus_rules::RuleKey;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tick::ast::Expr;
@@ -164,9 +165,22 @@ pub struct Alert {
     traced: OnceLock<Option<String>>,
     /// Set by [`Alert::record_gaps`].
     gaps: OnceLock<Arc<GapLog>>,
+    /// Set if the node stands for an alerting rule of Prometheus.
+    pub rule: Option<AlertRule>,
+}
+
+#[derive(Clone, Debug)]
+pub struct AlertRule {
+    pub key: RuleKey,
+    /// The measurement of its alerts.
+    pub name: Name,
 }
 
 impl Alert {
+    pub(crate) fn of_rule(rule: AlertRule) -> Alert {
+        Alert { rule: Some(rule), ..Alert::default() }
+    }
+
     /// The source of the ID template.
     pub fn id_template(&self) -> &str {
         &self.id
@@ -239,6 +253,7 @@ impl Default for Alert {
             receiver: Receiver::Node,
             traced: OnceLock::new(),
             gaps: OnceLock::new(),
+            rule: None,
         }
     }
 }
@@ -301,7 +316,9 @@ impl Alert {
         let Build { server, task, name: node, .. } = *cx;
         let anonymous = format!("{}:{task}:{node}", server.task_master);
         let mut handlers: Vec<InlineHandler> = self.handlers.iter().map(ScriptHandler::definition).collect();
-        for &kind in &server.global_handlers.kinds {
+
+        // The routing tree alone decides who is notified of a rule's alerts.
+        for &kind in server.global_handlers.kinds.iter().filter(|_| self.rule.is_none()) {
             if handlers.iter().all(|handler| handler.kind != kind) {
                 handlers.push(InlineHandler { kind, options: serde_json::Map::new() });
             }

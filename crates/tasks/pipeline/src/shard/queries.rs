@@ -101,6 +101,7 @@ fn grouped_deadmen(task: &Task) -> impl Iterator<Item = (usize, &Stats)> {
 impl RunningTask {
     pub(super) fn is_query(&self, node: usize) -> bool {
         self.task.queries.iter().any(|(name, _)| *name == self.task.names[node])
+            || self.task.rules.as_ref().is_some_and(|(source, _)| *source == node)
     }
 
     /// `None` unless the node is a query that runs in this shard.

@@ -425,6 +425,8 @@ impl Shard {
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         self.discount_failing_queries(at, clock);
         self.walk(at, Cause::Response(node, response), clock, &mut identity, effects);
+        self.update_rule_alerts(at);
+
         // A batch task gets all its points this way.
         self.keep_budget(clock);
     }

@@ -29,7 +29,7 @@ impl Survey<'_> {
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
         let history = self.history(&shown);
 
-        let is_received = self.is_received();
+        let is_prometheus = self.is_prometheus();
         let notification = Notification {
             receiver: receiver_name.into(),
             key: key.group.to_string(),
@@ -38,8 +38,8 @@ impl Survey<'_> {
             time: self.context.now,
             is_kept_open: self.is_kept_open(),
             occasion: self.occasion(reason),
-            is_received,
-            urgency: if is_received { self.state.urgency } else { Urgency::Level },
+            is_prometheus,
+            urgency: if is_prometheus { self.state.urgency } else { Urgency::Level },
             incident,
         };
 
@@ -128,8 +128,8 @@ impl Survey<'_> {
         ended.alert.ends = Some(next.map_or(self.context.now, |alert| alert.phase.event_time));
         let Some(recovery) = next.filter(|alert| !alert.is_firing()) else { return ended };
 
-        // A received recovery has its sender's annotations, and one that no source has reported explains why it ended.
-        if recovery.source.is_received() || matches!(recovery.origin, Origin::Ended | Origin::Orphaned) {
+        // The recovery of a Prometheus rule has its last annotations, and one that no source has reported explains why it ended.
+        if recovery.source.is_prometheus() || matches!(recovery.origin, Origin::Ended | Origin::Orphaned) {
             ended.alert.annotations =
                 TagSet::new(listed.alert.annotations.iter().chain(recovery.routed_annotations().iter()));
         }

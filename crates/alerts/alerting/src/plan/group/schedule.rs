@@ -72,7 +72,7 @@ impl Survey<'_> {
     fn first_recovery(&self, integration: &Integration) -> Option<Time> {
         // As in Alertmanager, an alert that flaps beside a firing one is not new to a receiver that gets no recoveries. It must
         // therefore stay in the log.
-        if !integration.send_resolved && self.has_unheld() && self.is_received() {
+        if !integration.send_resolved && self.has_unheld() && self.is_prometheus() {
             return None;
         }
 

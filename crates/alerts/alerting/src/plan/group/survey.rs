@@ -4,8 +4,8 @@ use crate::groups::{Group, GroupName};
 use crate::hold::GroupRecoveries;
 use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry, fingerprint};
 use crate::plan::Context;
-use crate::received::RECEIVED;
 use crate::record::Origin;
+use crate::record::has_prometheus_alerts;
 use crate::scripts::TaskState;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::EventKey;
@@ -141,18 +141,18 @@ impl<'a> Survey<'a> {
         former.listed.is_confirmed || has_ended_since
     }
 
-    /// Whether all alerts came through the Alertmanager API.
-    pub fn is_received(&self) -> bool {
-        self.current.values().all(|current| current.alert.source.is_received())
-            && self.former.values().all(FormerAlert::is_received)
+    /// Whether all alerts are received ones, or those of rule groups.
+    pub fn is_prometheus(&self) -> bool {
+        self.current.values().all(|current| current.alert.source.is_prometheus())
+            && self.former.values().all(FormerAlert::is_prometheus)
     }
 }
 
 impl FormerAlert<'_> {
-    fn is_received(&self) -> bool {
+    fn is_prometheus(&self) -> bool {
         match self.fate {
-            Fate::Ended(Some(alert)) => alert.source.is_received(),
-            _ => self.listed.key.task.is_empty() && *self.listed.key.topic == *RECEIVED,
+            Fate::Ended(Some(alert)) => alert.source.is_prometheus(),
+            _ => has_prometheus_alerts(&self.listed.key.topic, &self.listed.key.task),
         }
     }
 }

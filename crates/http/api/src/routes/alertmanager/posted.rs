@@ -10,6 +10,7 @@ use http::StatusCode;
 use jiff::fmt::temporal::Pieces;
 use model::{Event, EventState, Level, Name, TagSet, Time, Value as Field};
 use pipeline::nodes::alert::short_id;
+use prometheus_rules::alert_id;
 use routing::{Routes, Severities};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -95,7 +96,8 @@ fn read(
         annotations.entry("generatorURL").or_insert(url);
     }
 
-    let id = short_id(id(&labels));
+    let tags = TagSet::new(&labels);
+    let id = short_id(alert_id(&tags));
     let start = instant(alert, "startsAt")?;
     let end = instant(alert, "endsAt")?;
     let resolved_at = end.filter(|end| is_recovery(&id, start, *end));
@@ -121,7 +123,7 @@ fn read(
     let previous_level = if resolved_at.is_some() { firing } else { Level::Ok };
     let annotations = annotations.into_iter().map(|(name, value)| (name.into(), Field::Str(value.into())));
     let annotations: Vec<(Name, Field)> = annotations.collect();
-    let mut event = catalog::received::event(state, previous_level, TagSet::new(labels), annotations);
+    let mut event = catalog::received::event(state, previous_level, tags, annotations);
     if let Some(seconds) = utc_offset(alert) {
         let at = event.fields.partition_point(|(name, _)| **name < *UTC_OFFSET);
         event.fields.insert(at, (UTC_OFFSET.into(), Field::Int(seconds.into())));
@@ -150,32 +152,6 @@ fn string_map<'a>(alert: &'a Value, name: &str) -> Result<BTreeMap<&'a str, &'a 
             filled.map(|(name, value)| Ok((name.as_str(), value.as_str().ok_or_else(wrong)?))).collect()
         }
         Some(_) => Err(wrong()),
-    }
-}
-
-/// Such as `HostDown:instance=db1,job=node`: different for different labels.
-fn id(labels: &BTreeMap<&str, &str>) -> String {
-    let name = labels.get("alertname").copied().unwrap_or_default();
-    let mut id = String::with_capacity(labels.iter().map(|(name, value)| name.len() + value.len() + 2).sum());
-
-    // A name such as `job:errors` has no `=`, so it cannot be confused with a name that is followed by labels.
-    push_escaped(&mut id, name, if name.contains('=') { &[':'] } else { &[] });
-    for (at, (name, value)) in labels.iter().filter(|(name, _)| **name != "alertname").enumerate() {
-        id.push(if at == 0 { ':' } else { ',' });
-        push_escaped(&mut id, name, &[':', ',', '=']);
-        id.push('=');
-        push_escaped(&mut id, value, &[',']);
-    }
-    id
-}
-
-/// Writes a backslash before some characters, and before each backslash.
-fn push_escaped(out: &mut String, text: &str, special: &[char]) {
-    for char in text.chars() {
-        if char == '\\' || special.contains(&char) {
-            out.push('\\');
-        }
-        out.push(char);
     }
 }
 

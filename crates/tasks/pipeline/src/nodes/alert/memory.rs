@@ -94,6 +94,27 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
     },
 };
 
+/// What an alert node has made of a group.
+pub(crate) enum Standing {
+    Ok,
+    Pending { since: Time },
+    Firing,
+}
+
+/// `states` are those of an alert node.
+pub(crate) fn standing(states: &dyn AnyStates, group: u32) -> Standing {
+    let states: &dyn Any = states;
+    let Some(memory) = states.downcast_ref::<States<Memory>>().and_then(|states| states.peek(group)) else {
+        return Standing::Ok;
+    };
+
+    if memory.level != Level::Ok {
+        return Standing::Firing;
+    }
+    let since = memory.clocks().and_then(|clocks| clocks.pending_since(Level::Ok));
+    since.map_or(Standing::Ok, |since| Standing::Pending { since })
+}
+
 /// Gives an alert that starts from scratch the clocks of its predecessor, and what its groups need to expire. Its levels come from the topics, because its IDs may
 /// have changed.
 pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {

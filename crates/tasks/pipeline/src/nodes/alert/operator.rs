@@ -48,6 +48,8 @@ pub(super) struct Operator {
     delays: Delays,
     /// The longest time between two points of a group that the script causes, in nanoseconds.
     latency: i64,
+    /// The script schedules every point, so even a group's first interval can be a gap.
+    is_scheduled: bool,
     gaps: Option<Arc<GapLog>>,
     lookback: Lookback,
     flapping: Option<Flapping>,
@@ -175,6 +177,7 @@ impl Operator {
             watched: WatchedValue::of(&alert.levels),
             delays: alert.delays,
             latency: Cadence::of(cx.cadences).latency(),
+            is_scheduled: alert.rule.is_some(),
             gaps: alert.gaps.get().cloned(),
             lookback: cx.lookback.clone(),
             flapping: alert.flapping()?,

@@ -181,6 +181,7 @@ impl Object for IdInfo<'_> {
             "Group" => Some(Value::from(subject.shown_group())),
             "Tags" => Some(Value::Map(&self.tags)),
             "ServerInfo" => Some(Value::Object(self.server)),
+            "LabelsID" => Some(Value::Str(prometheus_rules::alert_id(subject.tags).into())),
             _ => None,
         }
     }

@@ -27,6 +27,10 @@ impl Operator {
         }
 
         let memory = states.get(group);
+        if self.is_scheduled {
+            memory.timeline.note_downtime();
+        }
+
         let previous = memory.timeline.newest().unwrap_or(time);
         let arrival = memory.timeline.add(series_key(), time, cx.now, self.latency);
         if arrival == Arrival::AfterGap && memory.timeline.restarts() {

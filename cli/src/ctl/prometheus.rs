@@ -1,0 +1,42 @@
+//! Reads the rules and alerts of a Prometheus that Farad replaces. Farad has the same routes. It makes only GET requests.
+
+use crate::client::{BASE, Client, ClientError};
+use model::TagSet;
+use reqwest::StatusCode;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Whether a server lacks Kapacitor's API, and has that of Prometheus.
+pub fn is_prometheus(client: &Client) -> bool {
+    let topics = client.json(&format!("{BASE}/alerts/topics"), &[("pattern", "none")]);
+    matches!(
+        topics,
+        Err(ClientError::Refused { status: StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST, .. })
+    ) && client.json("/api/v1/alerts", &[]).is_ok_and(|response| response["status"] == "success")
+}
+
+/// The firing alerts, by their labels.
+pub fn firing(client: &Client) -> Result<BTreeMap<TagSet, Value>, ClientError> {
+    let alerts = list(client, "/api/v1/alerts", "alerts", &[])?;
+    let firing = alerts.into_iter().filter(|alert| alert["state"] == "firing");
+    Ok(firing.map(|alert| (labels(&alert), alert)).collect())
+}
+
+/// The alerting rules, each with the interval of its group in seconds.
+pub fn alerting_rules(client: &Client) -> Result<Vec<(Value, f64)>, ClientError> {
+    let mut rules = Vec::new();
+    for group in list(client, "/api/v1/rules", "groups", &[("type", "alert"), ("exclude_alerts", "true")])? {
+        let interval = group["interval"].as_f64().unwrap_or_default();
+        rules.extend(group["rules"].as_array().into_iter().flatten().map(|rule| (rule.clone(), interval)));
+    }
+    Ok(rules)
+}
+
+fn list(client: &Client, path: &str, name: &str, query: &[(&str, &str)]) -> Result<Vec<Value>, ClientError> {
+    crate::client::decode(client.json(path, query)?["data"][name].take())
+}
+
+fn labels(alert: &Value) -> TagSet {
+    let pairs = alert["labels"].as_object().into_iter().flatten();
+    TagSet::new(pairs.filter_map(|(name, value)| Some((name, value.as_str()?))))
+}

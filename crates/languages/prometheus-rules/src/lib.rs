@@ -1,0 +1,23 @@
+//! Prometheus' rule groups: their definitions, the scripts that store them, and what a rule makes of a query's result.
+//! The store evaluates the expressions. See `docs/internals/prometheus-rules.md`.
+
+mod alert_id;
+pub mod duration;
+mod group;
+pub mod results;
+mod task;
+pub mod templates;
+
+pub use alert_id::alert_id;
+pub use group::{Group, PartialResponse, Rule, RuleFile, RuleKey};
+pub use task::{GroupTask, Rules};
+
+/// The topic of the rules' alerts. They enter the routing tree without a handler.
+pub const TOPIC: &str = "prometheus:rules";
+
+/// The topic of the alerts of a file in shadow mode. They are not routed.
+pub const SHADOW_TOPIC: &str = "prometheus:shadow";
+
+pub fn is_topic(topic: &str) -> bool {
+    topic == TOPIC || topic == SHADOW_TOPIC
+}

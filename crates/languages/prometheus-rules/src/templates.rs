@@ -1,0 +1,200 @@
+//! Expands the labels and annotations of alerting rules.
+
+mod functions;
+mod humanize;
+#[cfg(test)]
+mod tests;
+
+pub use functions::{Tab, WRONG_ARGUMENTS, call_shared, link, text};
+
+use crate::results::Sample;
+use model::{TagSet, Time};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use template::{Element, Extension, Library, Limits, Map, Object, Slot, Template, Value};
+
+/// Precedes each template, as in Prometheus.
+const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
+
+/// The limit on one expanded text.
+const TEXT_BYTES_MAX: usize = 64 << 10;
+
+/// What the templates of one evaluation share.
+#[derive(Default)]
+pub struct Context {
+    time: Time,
+    external_labels: Labels,
+    external_url: String,
+    /// The results of the function `query`, by expression.
+    queries: BTreeMap<String, Result<Vec<QuerySample>, String>>,
+    missing_queries: RefCell<BTreeSet<String>>,
+}
+
+impl Context {
+    pub fn new(time: Time, external_labels: &TagSet, external_url: &str) -> Context {
+        let external_labels = Labels::of(external_labels);
+        Context { time, external_labels, external_url: external_url.to_owned(), ..Context::default() }
+    }
+
+    /// The expressions that templates have queried without a result. The caller adds those, and expands the templates again.
+    pub fn take_missing_queries(&mut self) -> BTreeSet<String> {
+        self.missing_queries.take()
+    }
+
+    pub fn add_query(&mut self, expr: String, result: Result<Vec<Sample>, String>) {
+        self.queries.insert(expr, result.map(|samples| samples.iter().map(QuerySample::of).collect()));
+    }
+}
+
+pub(crate) fn check(text: &str, alert: &str) -> Result<(), String> {
+    match Text::parse(text, alert) {
+        Text::Invalid(why) => Err(why),
+        Text::Plain(_) | Text::Template(_) => Ok(()),
+    }
+}
+
+enum Text<'a> {
+    Plain(&'a str),
+    Template(Box<Template>),
+    Invalid(String),
+}
+
+impl Text<'_> {
+    fn parse<'a>(text: &'a str, alert: &str) -> Text<'a> {
+        if !text.contains("{{") {
+            return Text::Plain(text);
+        }
+
+        let library = Arc::new(Library::new(functions::NAMES));
+        let limits = Limits { output_bytes: TEXT_BYTES_MAX, ..Limits::default() };
+        match Template::with_library(&format!("{VARIABLES}{text}"), &format!("__alert_{alert}"), &library) {
+            Ok(template) => Text::Template(Box::new(template.with_limits(limits))),
+            Err(error) => Text::Invalid(error.to_string()),
+        }
+    }
+
+    /// A failure becomes the text, so that the alert still fires.
+    fn expand(&self, data: &RuleData<'_>) -> String {
+        let why = match self {
+            Text::Plain(text) => return (*text).to_owned(),
+            Text::Template(template) => {
+                let mut text = String::new();
+                match template.render(data, &mut text) {
+                    Ok(()) => return text,
+                    Err(error) => error.to_string(),
+                }
+            }
+            Text::Invalid(why) => why.clone(),
+        };
+        format!("<error expanding template: {why}>")
+    }
+}
+
+/// The labels or the annotations of a rule, by name.
+pub(crate) struct Expander<'a>(Vec<(&'a str, Text<'a>)>);
+
+impl<'a> Expander<'a> {
+    pub fn new(alert: &str, texts: impl IntoIterator<Item = (&'a str, &'a str)>) -> Expander<'a> {
+        Expander(texts.into_iter().map(|(name, text)| (name, Text::parse(text, alert))).collect())
+    }
+
+    pub fn expand(&self, sample: &Sample, context: &Context) -> BTreeMap<&'a str, String> {
+        let data = RuleData { series: QuerySample::of(sample), context };
+        self.0.iter().map(|(name, text)| (*name, text.expand(&data))).collect()
+    }
+}
+
+/// The root object of a template.
+struct RuleData<'a> {
+    series: QuerySample,
+    context: &'a Context,
+}
+
+impl Object for RuleData<'_> {
+    fn type_name(&self) -> &str {
+        "template.AlertData"
+    }
+
+    fn field(&self, name: &str) -> Option<Value<'_>> {
+        match name {
+            "ExternalLabels" => Some(Value::Map(&self.context.external_labels)),
+            "ExternalURL" => Some(Value::from(self.context.external_url.as_str())),
+            _ => self.series.field(name),
+        }
+    }
+
+    fn extension(&self) -> Option<&dyn Extension> {
+        Some(self)
+    }
+
+    fn shape(&self) -> &'static [Slot] {
+        &[
+            Slot::Field("Labels"),
+            Slot::Field("ExternalLabels"),
+            Slot::Field("ExternalURL"),
+            Slot::Field("Value"),
+        ]
+    }
+}
+
+struct QuerySample {
+    labels: Labels,
+    value: f64,
+}
+
+impl QuerySample {
+    fn of(sample: &Sample) -> QuerySample {
+        QuerySample { labels: Labels::of(&sample.labels), value: sample.value }
+    }
+}
+
+impl Object for QuerySample {
+    fn type_name(&self) -> &str {
+        "*template.sample"
+    }
+
+    fn field(&self, name: &str) -> Option<Value<'_>> {
+        match name {
+            "Labels" => Some(Value::Map(&self.labels)),
+            "Value" => Some(Value::Float(self.value)),
+            _ => None,
+        }
+    }
+
+    fn shape(&self) -> &'static [Slot] {
+        &[Slot::Field("Labels"), Slot::Field("Value")]
+    }
+}
+
+struct Labels(TagSet);
+
+impl Default for Labels {
+    fn default() -> Labels {
+        Labels(TagSet::empty())
+    }
+}
+
+impl Labels {
+    fn of(labels: &TagSet) -> Labels {
+        Labels(labels.clone())
+    }
+}
+
+impl Map for Labels {
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn get(&self, key: &str) -> Option<Value<'_>> {
+        self.0.get(key).map(Value::from)
+    }
+
+    fn entry(&self, index: usize) -> Option<(&str, Value<'_>)> {
+        self.0.iter().nth(index).map(|(name, value)| (name, Value::from(value)))
+    }
+
+    fn element(&self) -> Element {
+        Element::Text
+    }
+}

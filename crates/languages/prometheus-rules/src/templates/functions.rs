@@ -1,0 +1,223 @@
+//! The functions of Prometheus' templates.
+
+use super::{RuleData, humanize};
+use std::net::IpAddr;
+use template::{Collections, Content, Extension, MarkedText, Value};
+
+pub(super) const NAMES: &[&str] = &[
+    "args",
+    "externalURL",
+    "first",
+    "graphLink",
+    "humanize",
+    "humanize1024",
+    "humanizeDuration",
+    "humanizePercentage",
+    "humanizeTimestamp",
+    "label",
+    "match",
+    "now",
+    "parseDuration",
+    "pathPrefix",
+    "query",
+    "reReplaceAll",
+    "safeHtml",
+    "sortByLabel",
+    "stripDomain",
+    "stripPort",
+    "strvalue",
+    "tableLink",
+    "title",
+    "toDuration",
+    "toLower",
+    "toTime",
+    "toUpper",
+    "urlQueryEscape",
+    "value",
+];
+
+pub const WRONG_ARGUMENTS: &str = "wrong number or types of arguments";
+
+const QUERY_RESULT: &str = "template.queryResult";
+
+/// Calls one of the functions that Alertmanager has too.
+pub fn call_shared<'a>(function: &str, args: &[Value<'a>]) -> Result<Value<'a>, String> {
+    let regex = |pattern: &Value<'_>| tick::re2::compile(text(pattern)?).map_err(|error| error.to_string());
+    let result = match (function, args) {
+        ("toUpper", [value]) => text(value)?.to_uppercase(),
+        ("toLower", [value]) => text(value)?.to_lowercase(),
+        ("match", [pattern, value]) => return Ok(Value::Bool(regex(pattern)?.is_match(text(value)?))),
+        ("safeHtml", [value]) => return Ok(Value::Safe(Content::Html, text(value)?.to_owned().into())),
+        ("reReplaceAll", [pattern, new, value]) => {
+            regex(pattern)?.replace_all(text(value)?, text(new)?).into_owned()
+        }
+        ("humanizeDuration", [value]) => humanize::duration(number(value)?),
+        _ => return Err(WRONG_ARGUMENTS.to_owned()),
+    };
+    Ok(Value::Str(result.into()))
+}
+
+impl Extension for RuleData<'_> {
+    fn call<'a>(
+        &'a self,
+        function: &str,
+        args: &[Value<'a>],
+        built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String> {
+        let context = self.context;
+        let string = |text: String| Value::Str(text.into());
+
+        Ok(match (function, args) {
+            ("query", [expr]) => built.list(QUERY_RESULT, self.query(text(expr)?)?),
+            ("first", [Value::List(all)]) => all.get(0).ok_or("first() called on vector with no elements")?,
+            ("label", [name, sample]) => label(sample, text(name)?)?,
+            ("value", [sample]) => field(sample, "Value")?,
+            ("strvalue", [sample]) => label(sample, "__value__")?,
+            ("sortByLabel", [name, Value::List(all)]) => {
+                let name = text(name)?;
+                let mut sorted: Vec<Value<'a>> = all.iter().collect();
+                sorted.sort_by_cached_key(|sample| Some(label(sample, name).ok()?.text()?.to_owned()));
+                built.list(QUERY_RESULT, sorted)
+            }
+            ("args", values) => built.map(
+                values.iter().enumerate().map(|(at, value)| (format!("arg{at}"), value.clone())).collect(),
+            ),
+
+            ("humanize", [value]) => string(humanize::number(number(value)?)),
+            ("humanize1024", [value]) => string(humanize::bytes(number(value)?)),
+            ("humanizePercentage", [value]) => string(humanize::percentage(number(value)?)),
+            ("humanizeTimestamp", [value]) => string(humanize::timestamp(number(value)?)?),
+            ("toTime", [value]) => Value::Time(humanize::time(number(value)?)?),
+            ("toDuration", [value]) => Value::Duration((number(value)? * 1e9) as i64),
+            ("parseDuration", [value]) => Value::Float(parse_seconds(text(value)?)?),
+            ("now", []) => Value::Float((context.time / 1_000_000) as f64 / 1e3),
+
+            ("title", [value]) => string(title(text(value)?)),
+            ("stripPort", [value]) => string(split_port(text(value)?).0.to_owned()),
+            ("stripDomain", [value]) => string(strip_domain(text(value)?)),
+            ("urlQueryEscape", [value]) => string(gofmt::url::query_escape(text(value)?)),
+            ("graphLink", [expr]) => string(link(text(expr)?, Tab::Graph)),
+            ("tableLink", [expr]) => string(link(text(expr)?, Tab::Table)),
+            ("externalURL", []) => Value::from(context.external_url.as_str()),
+            ("pathPrefix", []) => Value::from(path_of(&context.external_url)),
+            _ => call_shared(function, args)?,
+        })
+    }
+
+    fn mark(&self, _function: &str, _args: &[Value<'_>], _origins: &[MarkedText]) -> Option<MarkedText> {
+        None
+    }
+
+    fn has_method(&self, _receiver: &Value<'_>, _name: &str) -> bool {
+        false
+    }
+
+    fn call_method<'a>(
+        &'a self,
+        _name: &str,
+        _args: &[Value<'a>],
+        _built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String> {
+        Err(WRONG_ARGUMENTS.to_owned())
+    }
+}
+
+impl RuleData<'_> {
+    /// A missing result counts as empty, so that one pass finds as many queries as possible.
+    fn query(&self, expr: &str) -> Result<Vec<Value<'_>>, String> {
+        match self.context.queries.get(expr) {
+            Some(Ok(result)) => Ok(result.iter().map(|series| Value::Object(series)).collect()),
+            Some(Err(why)) => Err(why.clone()),
+            None => {
+                self.context.missing_queries.borrow_mut().insert(expr.to_owned());
+                Ok(Vec::new())
+            }
+        }
+    }
+}
+
+pub fn text<'v>(value: &'v Value<'_>) -> Result<&'v str, String> {
+    value.text().ok_or_else(|| format!("expected string; got {}", value.type_name()))
+}
+
+/// A duration counts in seconds.
+fn number(value: &Value<'_>) -> Result<f64, String> {
+    let number = match value {
+        Value::Duration(nanos) => Some(*nanos as f64 / 1e9),
+        Value::Float(number) => Some(*number),
+        other => other.integer().map(|number| number as f64).or_else(|| other.text()?.parse().ok()),
+    };
+    number.ok_or_else(|| "expected a number or a duration".to_owned())
+}
+
+fn field<'a>(sample: &Value<'a>, name: &str) -> Result<Value<'a>, String> {
+    let found = if let Value::Object(object) = sample { object.field(name) } else { None };
+    found.ok_or_else(|| format!("expected a sample; got {}", sample.type_name()))
+}
+
+fn label<'a>(sample: &Value<'a>, name: &str) -> Result<Value<'a>, String> {
+    let Value::Map(labels) = field(sample, "Labels")? else { return Err(WRONG_ARGUMENTS.to_owned()) };
+    Ok(labels.get(name).unwrap_or(Value::from("")))
+}
+
+fn parse_seconds(text: &str) -> Result<f64, String> {
+    let (sign, positive) = text.strip_prefix('-').map_or((1.0, text), |rest| (-1.0, rest));
+    let nanos =
+        crate::duration::parse(positive).ok_or_else(|| format!("not a valid duration string: {text:?}"))?;
+    Ok(sign * nanos as f64 / 1e9)
+}
+
+/// Capitalizes each word, and keeps its other letters.
+fn title(text: &str) -> String {
+    let mut titled = String::with_capacity(text.len());
+    let mut is_in_word = false;
+    for char in text.chars() {
+        if is_in_word {
+            titled.push(char);
+        } else {
+            titled.extend(char.to_uppercase());
+        }
+        is_in_word = char.is_alphanumeric() || char == '_';
+    }
+    titled
+}
+
+/// Splits `host:port` or `[address]:port`. Anything else is all host.
+fn split_port(address: &str) -> (&str, Option<&str>) {
+    let Some((host, port)) = address.rsplit_once(':') else { return (address, None) };
+    match host.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')) {
+        Some(inner) => (inner, Some(port)),
+        None if host.contains(':') => (address, None),
+        None => (host, Some(port)),
+    }
+}
+
+fn strip_domain(address: &str) -> String {
+    let (host, port) = split_port(address);
+    if host.parse::<IpAddr>().is_ok() {
+        return address.to_owned();
+    }
+
+    let name = host.split('.').next().unwrap_or_default();
+    match port {
+        Some(port) if !port.is_empty() => format!("{name}:{port}"),
+        _ => name.to_owned(),
+    }
+}
+
+/// A view of Prometheus' query page, by its number there.
+#[derive(Clone, Copy)]
+pub enum Tab {
+    Graph = 0,
+    Table = 1,
+}
+
+/// The path at which Prometheus shows an expression.
+pub fn link(expr: &str, tab: Tab) -> String {
+    format!("/graph?g0.expr={}&g0.tab={}", gofmt::url::query_escape(expr), tab as u8)
+}
+
+fn path_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.find('/').map_or("", |at| &rest[at..])
+}

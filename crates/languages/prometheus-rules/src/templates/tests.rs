@@ -1,0 +1,80 @@
+//! Tests of the templates of labels and annotations.
+
+use super::*;
+
+fn sample(host: &str, value: f64) -> Sample {
+    Sample { labels: TagSet::new([("__name__", "up"), ("host", host)]), value, is_histogram: false }
+}
+
+fn context() -> Context {
+    Context::new(1_500_000_000, &TagSet::new([("dc", "eu")]), "http://prometheus:9090/prefix")
+}
+
+fn expand(text: &str, value: f64, context: &Context) -> String {
+    let expanded =
+        Expander::new("A", [("text", text)]).expand(&sample("db1.example.org:9100", value), context);
+    expanded["text"].clone()
+}
+
+#[test]
+fn functions_give_the_results_of_prometheus() {
+    for (text, expected) in [
+        ("{{ $value }} {{ .Value | printf \"%.2f\" }}", "1.234567891e+06 1234567.89"),
+        ("{{ $labels }}", "map[__name__:up host:db1.example.org:9100]"),
+        (
+            "[{{ $labels.none }}] {{ $externalLabels.dc }} {{ $externalURL }}",
+            "[] eu http://prometheus:9090/prefix",
+        ),
+        (
+            "{{ humanize $value }} {{ humanize 0.00123 }} {{ humanize 0 }} {{ humanize \"1500\" }}",
+            "1.235M 1.23m 0 1.5k",
+        ),
+        ("{{ humanize1024 $value }} {{ humanize1024 0.5 }}", "1.177Mi 0.5"),
+        ("{{ humanizePercentage 0.12345 }} {{ humanizePercentage 1234.5 }}", "12.35% 1.234e+05%"),
+        (
+            "{{ humanizeDuration $value }}, {{ humanizeDuration 0 }}, {{ humanizeDuration 0.0015 }}",
+            "14d 6h 56m 7s, 0s, 1.5ms",
+        ),
+        ("{{ humanizeTimestamp $value }}", "1970-01-15 06:56:07.891 +0000 UTC"),
+        ("{{ (toTime $value).Format \"2006-01-02\" }} {{ toDuration 90 }}", "1970-01-15 1m30s"),
+        ("{{ parseDuration \"1h30m\" }} {{ now }}", "5400 1.5"),
+        (
+            "{{ stripPort $labels.host }} {{ stripPort \"[::1]:80\" }} {{ stripPort \"::1\" }}",
+            "db1.example.org ::1 ::1",
+        ),
+        ("{{ stripDomain $labels.host }} {{ stripDomain \"10.0.0.1:80\" }}", "db1:9100 10.0.0.1:80"),
+        ("{{ title \"slow IO\" }} {{ reReplaceAll \"([a-z]+).*\" \"$1\" $labels.host }}", "Slow IO db"),
+        ("{{ graphLink \"a > 1\" }} {{ pathPrefix }}", "/graph?g0.expr=a+%3E+1&g0.tab=0 /prefix"),
+        ("{{ with args 1 \"b\" }}{{ .arg1 }}{{ end }} {{ urlQueryEscape \"a&b\" }}", "b a%26b"),
+    ] {
+        assert_eq!(expand(text, 1234567.891, &context()), expected, "{text}");
+    }
+}
+
+#[test]
+fn special_values_are_written_as_in_go() {
+    let text = "{{ humanize $value }} {{ humanize1024 $value }} {{ humanizeDuration $value }} {{ humanizeTimestamp $value }}";
+    assert_eq!(expand(text, f64::NAN, &context()), "NaN NaN NaN NaN");
+    assert_eq!(expand(text, f64::NEG_INFINITY, &context()), "-Inf -Inf -Inf -Inf");
+}
+
+#[test]
+fn a_failure_becomes_the_text() {
+    let expanded = expand("{{ humanize $labels.host }}", 1.0, &context());
+    assert!(expanded.starts_with("<error expanding template: "), "{expanded}");
+    assert!(check("{{ $activeAt }}", "A").unwrap_err().contains("$activeAt"));
+}
+
+#[test]
+fn queries_are_requested_and_then_used() {
+    let text =
+        "{{ range query \"quota\" | sortByLabel \"host\" }}{{ label \"host\" . }}={{ value . }};{{ end }}";
+    let mut context = context();
+    expand(text, 1.0, &context);
+    assert_eq!(context.take_missing_queries(), ["quota".to_owned()].into());
+
+    context.add_query("quota".to_owned(), Ok(vec![sample("b", 2.0), sample("a", 7.0)]));
+    assert_eq!(expand(text, 1.0, &context), "a=7;b=2;");
+    assert_eq!(expand("{{ query \"quota\" | first | value }}", 1.0, &context), "2");
+    assert!(context.take_missing_queries().is_empty());
+}

@@ -1,0 +1,32 @@
+//! Evaluates rule groups in the stores that have Prometheus' query API.
+
+mod evaluation;
+mod remote_write;
+mod response;
+mod store;
+mod written;
+
+pub use response::RangeSeries;
+pub use store::{Settings, Store, Stores};
+pub(crate) use written::WrittenSeries;
+
+use crate::Effects;
+use evaluation::Evaluation;
+use pipeline::node::{Call, RulesRequest};
+use pipeline::nodes::rule_group::evaluation::Part;
+
+impl Effects {
+    pub(super) async fn call_rules(&self, call: &Call, request: &RulesRequest) {
+        match request {
+            RulesRequest::Evaluate { time, alert_series } => {
+                let task = (self.home.find_task)(&call.task);
+                match task.as_ref().and_then(|task| task.rule_group()) {
+                    Some(rules) => Evaluation::new(self, call, rules, *time).run(alert_series).await,
+                    // The task has stopped, or this member has not started it yet.
+                    None => drop(self.respond(call, true, Part::default().encode()).await),
+                }
+            }
+            RulesRequest::End { time } => self.retire_series(&call.task, *time, |_| false),
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! One evaluation of a rule group. Its rules run in order and for the same time, so each sees what the earlier ones have written.
+
+use super::Store;
+use super::written::{Target, mark_stale};
+use crate::Effects;
+use handler::trial::SideEffectKind;
+use model::{TagSet, Time};
+use pipeline::node::Call;
+use pipeline::nodes::rule_group::evaluation::{Culprit, Fault, Part, ResultAlert, RuleResult};
+use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
+use prometheus_rules::templates::{Context, Tab, link};
+use prometheus_rules::{Group, Rule, RuleKey, Rules};
+use std::time::{Duration, Instant};
+
+/// A longer error of the store is cut off.
+const ERROR_BYTES_MAX: usize = 1 << 10;
+
+/// The series that the queries of one rule's templates may return together.
+const QUERY_SERIES_MAX: usize = 100_000;
+
+/// The results so far are logged once they have this size, or have waited this long for a slow rule.
+const PART_BYTES: usize = 4 << 20;
+const PART_AGE: Duration = Duration::from_secs(1);
+
+/// How often the templates of a rule may need the results of further queries.
+const QUERY_ROUNDS_MAX: usize = 16;
+
+pub(super) struct Evaluation<'a> {
+    effects: &'a Effects,
+    call: &'a Call,
+    rules: &'a Rules,
+    time: Time,
+    /// The recording rules that have failed.
+    unwritten: Vec<(&'a str, Culprit)>,
+    part: Part,
+    part_bytes: usize,
+    part_started: Instant,
+}
+
+impl<'a> Evaluation<'a> {
+    pub fn new(effects: &'a Effects, call: &'a Call, rules: &'a Rules, time: Time) -> Evaluation<'a> {
+        let part_started = Instant::now();
+        Evaluation {
+            effects,
+            call,
+            rules,
+            time,
+            unwritten: Vec::new(),
+            part: Part::default(),
+            part_bytes: 0,
+            part_started,
+        }
+    }
+
+    pub async fn run(mut self, alert_series: &[(TagSet, f64)]) {
+        let target = self.target();
+        if let Ok(target) = &target {
+            let started = Instant::now();
+            let written = self.write(target, RuleKey::ALERTS, alert_series.to_vec()).await;
+            self.add_result(RuleKey::ALERTS, started, written.map(|()| Vec::new()));
+        }
+
+        for (key, rule) in self.rules.iter() {
+            let is_due = self.part_bytes >= PART_BYTES || self.part_started.elapsed() >= PART_AGE;
+            if is_due && !self.send_part(false).await {
+                return;
+            }
+
+            let started = Instant::now();
+            let alerts = match &target {
+                Ok(target) => self.evaluate(target, key, rule).await,
+                Err(fault) => Err(fault.clone()),
+            };
+            self.add_result(key, started, alerts);
+        }
+
+        let is_kept = |key| self.rules.name(key).is_some();
+        self.effects.retire_series(&self.call.task, self.time, is_kept);
+        self.send_part(true).await;
+    }
+
+    fn group(&self) -> &'a Group {
+        &self.rules.task.group
+    }
+
+    fn target(&self) -> Result<Target, Fault> {
+        let store = self
+            .effects
+            .stores
+            .find(&self.rules.task.store)
+            .map_err(|why| Fault::of_store(why.to_string()))?;
+        Ok(Target {
+            shard: self.call.identity.shard,
+            query_offset: store.offset_of(self.group()),
+            interval: self.rules.interval(),
+            store: store.clone(),
+        })
+    }
+
+    /// The time of the queries and of the written samples.
+    fn data_time(&self, target: &Target) -> Time {
+        self.time.saturating_sub(target.query_offset)
+    }
+
+    fn add_result(&mut self, key: RuleKey, started: Instant, mut alerts: Result<Vec<ResultAlert>, Fault>) {
+        if let Err(Fault { why, .. }) = &mut alerts {
+            *why = alert_types::clip(why, ERROR_BYTES_MAX).to_owned();
+        }
+
+        self.part_bytes += alerts.iter().flatten().map(ResultAlert::bytes).sum::<usize>();
+        let duration = i64::try_from(started.elapsed().as_nanos()).unwrap_or(i64::MAX);
+        self.part.0.push(RuleResult { key, duration, alerts });
+    }
+
+    /// Returns false if another member has taken over the shard.
+    async fn send_part(&mut self, is_last: bool) -> bool {
+        let part = std::mem::take(&mut self.part);
+        let is_logged = self.effects.respond(self.call, is_last, part.encode()).await;
+        self.part_bytes = 0;
+        self.part_started = Instant::now();
+        is_logged
+    }
+
+    async fn evaluate(
+        &mut self,
+        target: &Target,
+        key: RuleKey,
+        rule: &'a Rule,
+    ) -> Result<Vec<ResultAlert>, Fault> {
+        let outcome = match self.check_inputs(rule) {
+            Ok(()) if rule.is_alerting() => return self.alerts(target, rule).await,
+            Ok(()) => self.record(target, key, rule).await,
+            Err(fault) => Err(fault),
+        };
+
+        if let Err(fault) = &outcome {
+            self.unwritten.push((&rule.record, fault.culprit));
+        }
+        outcome.map(|()| Vec::new())
+    }
+
+    /// Fails for a rule that reads a series which could not be written. Its alerts would resolve when the old samples expire.
+    fn check_inputs(&self, rule: &Rule) -> Result<(), Fault> {
+        let ends_name = |char: char| !char.is_alphanumeric() && char != '_' && char != ':';
+        let reads = |name: &str| !name.is_empty() && rule.expr.split(ends_name).any(|word| word == name);
+        match self.unwritten.iter().find(|(name, _)| reads(name)) {
+            Some((name, culprit)) => {
+                Err(Fault { culprit: *culprit, why: format!("it reads {name}, which could not be written") })
+            }
+            None => Ok(()),
+        }
+    }
+
+    async fn query(&self, store: &Store, expr: &str, time: Time) -> Result<Vec<Sample>, Fault> {
+        store.query(expr, time, self.group().accepts_partial_results()).await
+    }
+
+    async fn record(&self, target: &Target, key: RuleKey, rule: &Rule) -> Result<(), Fault> {
+        if !target.store.is_writable() && !self.rules.task.shadow {
+            return Err(Fault::of_store("the store has no remote-write-url"));
+        }
+
+        let samples = self.query(&target.store, &rule.expr, self.data_time(target)).await?;
+        let series = results::recorded(self.group(), rule, samples).map_err(Fault::of_rule)?;
+        self.write(target, key, series.into_iter().map(|sample| (sample.labels, sample.value)).collect())
+            .await
+    }
+
+    /// Writes the series of a rule, and marks those that it no longer has as stale.
+    async fn write(&self, target: &Target, key: RuleKey, series: Vec<(TagSet, f64)>) -> Result<(), Fault> {
+        if self.rules.task.shadow || !target.store.is_writable() || self.is_withheld(target, &series) {
+            return Ok(());
+        }
+
+        let time = self.data_time(target);
+        target.store.write(time, &series).await?;
+
+        let written = series.into_iter().map(|(labels, _)| labels).collect();
+        let gone = self.effects.written.replace(&self.call.task, target, key, written);
+        mark_stale(&target.store, time, gone).await;
+        Ok(())
+    }
+
+    fn is_withheld(&self, target: &Target, series: &[(TagSet, f64)]) -> bool {
+        let describe =
+            || (self.call.task.to_string(), format!("series for {}: {}", target.store.name, series.len()));
+        !series.is_empty() && self.effects.home.gate.withholds(SideEffectKind::Write, describe)
+    }
+
+    async fn alerts(&self, target: &Target, rule: &Rule) -> Result<Vec<ResultAlert>, Fault> {
+        let store = &*target.store;
+        let samples = self.query(store, &rule.expr, self.data_time(target)).await?;
+        if samples.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let generator_url = format!("{}{}", store.external_url, link(rule.expr.trim(), Tab::Table));
+        let complete = |Instance { labels, annotations, value }| {
+            let tags = TagSet::new(store.external_labels.iter().chain(labels.iter()));
+            let level = (self.effects.home.level_of_severity)(tags.get("severity").unwrap_or_default());
+            let annotations =
+                TagSet::new([("generatorURL", &*generator_url)].into_iter().chain(annotations.iter()));
+            ResultAlert { labels, tags, annotations, value, level }
+        };
+
+        let mut alerts = Vec::new();
+        let mut bytes = 0;
+        for instance in self.expand(store, rule, &samples).await? {
+            let alert: ResultAlert = complete(instance);
+            bytes += alert.bytes();
+            results::check_bytes(bytes).map_err(Fault::of_rule)?;
+            alerts.push(alert);
+        }
+        Ok(alerts)
+    }
+
+    /// Expands the templates, until they have the results of all their queries.
+    async fn expand(&self, store: &Store, rule: &Rule, samples: &[Sample]) -> Result<Vec<Instance>, Fault> {
+        let mut context = Context::new(self.time, &store.external_labels, &store.external_url);
+        let mut queries = 0;
+        let mut series = 0;
+        for _ in 0..QUERY_ROUNDS_MAX {
+            let instances = results::alerts(self.group(), rule, samples, &context);
+            let missing = context.take_missing_queries();
+            if missing.is_empty() {
+                return instances.map_err(Fault::of_rule);
+            }
+
+            queries += missing.len();
+            if queries > ALERTS_MAX {
+                break;
+            }
+
+            for expr in missing {
+                let result = match self.query(store, &expr, self.time).await {
+                    // The text of the error would change a label, and with it the alert.
+                    Err(fault) if fault.culprit == Culprit::Store => return Err(fault),
+                    result => result.map_err(|fault| fault.why),
+                };
+
+                series += result.as_ref().map_or(0, Vec::len);
+                if series > QUERY_SERIES_MAX {
+                    return Err(Fault::of_rule("the queries of its templates return too many series"));
+                }
+                context.add_query(expr, result);
+            }
+        }
+        Err(Fault::of_rule("its templates make too many queries"))
+    }
+}

@@ -1,0 +1,288 @@
+//! The operator of a rule group. It starts the evaluations, and tracks which alerts enter and leave their results.
+
+use super::evaluation::{Culprit, Part, ResultAlert, RuleResult};
+use super::status::{AlertState, Failure, GroupStatus, RuleStatus, TrackedAlert};
+use super::{alert_id, series};
+use crate::edge::{Flow, Mark, Message};
+use crate::group::Group;
+use crate::logfmt::pair;
+use crate::node::{Call, Cx, LiveRequest, Node, NodeResponse, Request, RulesRequest};
+use crate::nodes::query::schedule::Schedule;
+use crate::observed::Gap;
+use crate::reasons::NodeError;
+use crate::state::States;
+use model::{TagSet, Time};
+use prometheus_rules::Rules;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Indexes of the counters.
+const EVALUATIONS: usize = 0;
+const MISSED: usize = 1;
+
+const MILLISECOND: i64 = 1_000_000;
+const MINUTE: i64 = 60_000 * MILLISECOND;
+
+/// How far back PromQL looks for a series' latest sample.
+const LOOKBACK: i64 = 5 * MINUTE;
+
+/// A store that was down for longer may have missed scrapes, which a short range needs.
+const STORE_OUTAGE_MIN: i64 = MINUTE / 2;
+
+/// After a longer time without results for any reason, the samples from before may have left the lookback.
+const OUTAGE_MIN: i64 = 4 * MINUTE;
+
+/// After an outage, series look absent until scrapes and recording rules have written again. A rule waits as long as the
+/// outage has lasted, up to this time.
+const CATCH_UP_MAX: i64 = 2 * MINUTE;
+
+pub(super) struct Source {
+    rules: Arc<Rules>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SourceState {
+    /// The time of the next evaluation.
+    next: Option<Time>,
+    /// Index and sequence of the call that awaits its response.
+    call: Option<(u64, u32)>,
+    pub status: GroupStatus,
+}
+
+impl Source {
+    pub fn new(rules: Arc<Rules>) -> Source {
+        Source { rules }
+    }
+
+    /// The first evaluation after a time. A hash of the task's ID spreads the groups over their interval.
+    fn slot_after(&self, task: &str, time: Time) -> Time {
+        let interval = self.rules.interval();
+        let offset = xxhash_rust::xxh3::xxh3_64(task.as_bytes()) % interval.unsigned_abs();
+        let offset = offset as i64 / MILLISECOND * MILLISECOND;
+
+        let since_slot = time.saturating_sub(offset).rem_euclid(interval);
+        time.saturating_sub(since_slot).saturating_add(interval)
+    }
+
+    /// Starts the latest evaluation that is due, unless one is still running.
+    fn start_due(&self, cx: &mut Cx<'_>, state: &mut SourceState, next: Time) {
+        let schedule = Schedule::Every { every: self.rules.interval(), align: false };
+        let mut due = schedule.due(next, cx.now, &cx.env.zone, false);
+        let started = if state.call.is_none() { due.runs.pop() } else { None };
+        cx.stats.count(MISSED, due.missed + due.runs.len() as u64);
+
+        if let Some(time) = started {
+            let alert_series = series::alert_series(&state.status);
+            state.call = Some(call(cx, RulesRequest::Evaluate { time, alert_series }));
+            state.status.running_since = Some(time);
+        }
+    }
+
+    /// Records the result of a rule. Returns the points for its alert node.
+    fn apply(
+        &self,
+        cx: &mut Cx<'_>,
+        status: &mut GroupStatus,
+        time: Time,
+        result: RuleResult,
+    ) -> Option<Flow> {
+        let RuleResult { key, duration, alerts } = result;
+        let name = self.rules.name(key)?;
+        let rule = status.rules.entry(key).or_default();
+        rule.evaluated_at = time;
+        rule.duration = duration;
+
+        let alerts = match alerts {
+            Ok(alerts) => alerts,
+            Err(fault) => {
+                report(cx, name, &fault.why);
+                let since = rule.failure.as_ref().map_or(time, |failure| failure.since);
+                rule.failure = Some(Failure { fault, since });
+                return None;
+            }
+        };
+
+        self.note_success(rule, time);
+        if rule.ignored_until.is_some() {
+            return None;
+        }
+
+        cx.expect_bytes(alerts.iter().map(ResultAlert::bytes).sum());
+        track(rule, time, alerts);
+        (!rule.alerts.is_empty()).then(|| Message::Stream(series::points(cx, key, name, rule)).into())
+    }
+
+    fn note_success(&self, rule: &mut RuleStatus, time: Time) {
+        let interval = self.rules.interval();
+        let observed_at = rule.succeeded_at.or(rule.failure.as_ref().map(|failure| failure.since));
+        let unobserved = observed_at.map_or(0, |last| time.saturating_sub(last) - interval);
+
+        let was_store_down =
+            rule.failure.as_ref().is_some_and(|failure| failure.fault.culprit == Culprit::Store);
+        let is_outage = unobserved > if was_store_down { STORE_OUTAGE_MIN } else { OUTAGE_MIN };
+
+        // In a group whose evaluations take minutes, every result follows a gap.
+        let has_just_waited = rule.ignored_until.is_some() && rule.failure.is_none();
+
+        // A rare rule must not lose a second evaluation.
+        if is_outage && interval <= LOOKBACK && !has_just_waited {
+            rule.ignored_until = Some(time.saturating_add(unobserved.min(CATCH_UP_MAX)));
+        }
+
+        // A time that is further ahead stems from a wrong clock.
+        rule.ignored_until.take_if(|until| *until <= time || *until > time.saturating_add(CATCH_UP_MAX));
+        rule.succeeded_at = Some(time);
+        rule.failure = None;
+    }
+
+    /// Drops the alerts that have ended, and those of removed rules. Returns the marks that end their groups.
+    fn drop_ended(&self, cx: &Cx<'_>, status: &mut GroupStatus) -> Vec<Mark> {
+        let mut ended: BTreeSet<TagSet> = BTreeSet::new();
+        for (_, removed) in status.rules.extract_if(.., |key, _| self.rules.name(*key).is_none()) {
+            ended.extend(removed.alerts.into_keys());
+        }
+
+        let has_ended =
+            |alert: &TrackedAlert| alert.absent_since.is_some() && alert.state == AlertState::Inactive;
+        for rule in status.rules.values_mut() {
+            ended.extend(rule.alerts.extract_if(.., |_, alert| has_ended(alert)).map(|(tags, _)| tags));
+        }
+
+        // A mark reaches the alert nodes of all rules.
+        ended.retain(|tags| status.rules.values().all(|rule| !rule.alerts.contains_key(tags)));
+        let groups =
+            ended.into_iter().filter_map(|tags| cx.spaces[cx.space_out].find(&Group { tags, name: None }));
+        groups.map(|group| Mark::Delete { group }).collect()
+    }
+}
+
+/// Replaces the alerts of a rule by those of a result. The others are kept as absent.
+fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) {
+    for alert in rule.alerts.values_mut() {
+        alert.absent_since.get_or_insert(time);
+    }
+
+    for latest in alerts {
+        let known = rule.alerts.get(&latest.tags).filter(|known| known.state != AlertState::Inactive);
+        let state = known.map_or(AlertState::Inactive, |known| known.state);
+        let active_at = known.map_or(time, |known| known.active_at);
+        rule.alerts
+            .insert(latest.tags.clone(), TrackedAlert { latest, state, active_at, absent_since: None });
+    }
+}
+
+/// Returns the index and the sequence of the call.
+fn call(cx: &mut Cx<'_>, request: RulesRequest) -> (u64, u32) {
+    let identity = cx.next_identity();
+    cx.effects.calls.push(Call {
+        identity,
+        task: cx.task.clone(),
+        node: cx.name.clone(),
+        quiet: cx.quiet,
+        answered: matches!(request, RulesRequest::Evaluate { .. }),
+        request: Request::Rules(request),
+    });
+    (identity.index, identity.sequence)
+}
+
+/// It does not count against the node's health, because one store that is down would make every group a failing task.
+fn report(cx: &mut Cx<'_>, rule: &str, why: &str) {
+    cx.error_of((cx.stats, cx.name), 1, NodeError::new("cannot evaluate a rule", why), || {
+        let mut pairs = String::new();
+        pair(&mut pairs, "rule", rule);
+        pairs
+    });
+}
+
+impl Node for Source {
+    /// One state for all groups, because there is one schedule.
+    type State = SourceState;
+
+    const BY_GROUP: bool = false;
+
+    const TIMED: bool = true;
+
+    fn feed(&self, _cx: &mut Cx<'_>, _states: &mut States<SourceState>, _inputs: &mut [Message]) -> Message {
+        Message::None
+    }
+
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>) -> Vec<Flow> {
+        if !cx.is_home() {
+            states.set_due(Time::MAX);
+            return Vec::new();
+        }
+
+        let state = states.get(0);
+        if let Some(next) = state.next.filter(|next| *next <= cx.now) {
+            self.start_due(cx, state, next);
+        }
+
+        let next = self.slot_after(cx.task, cx.now);
+        state.next = Some(next);
+        states.set_due(next);
+        Vec::new()
+    }
+
+    fn skip_gap(&self, states: &mut States<SourceState>, gap: Gap) {
+        if gap.step < 0 && states.count() > 0 {
+            states.wake_by(gap.now);
+        }
+    }
+
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<SourceState>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
+        let awaited = states.peek(0).filter(|state| state.call == Some(response.call));
+        let Some(time) = awaited.and_then(|state| state.status.running_since) else { return Vec::new() };
+        let state = states.get(0);
+
+        let marks = self.drop_ended(cx, &mut state.status);
+        let mut flows = Vec::from_iter((!marks.is_empty()).then_some(Flow::Marks(marks)));
+        match Part::decode(&response.bytes) {
+            Ok(Part(results)) => {
+                for result in results {
+                    flows.extend(self.apply(cx, &mut state.status, time, result));
+                }
+            }
+            Err(why) => cx.error(1, NodeError::new("the response cannot be read", why)),
+        }
+
+        if response.last {
+            cx.stats.count(EVALUATIONS, 1);
+            state.call = None;
+            state.status.running_since = None;
+            state.status.evaluated_at = Some(time);
+        }
+        flows
+    }
+
+    /// An alert is live unless a current result of each rule with its name lacks it.
+    fn live(&self, states: &States<SourceState>, request: &LiveRequest<'_>) -> Vec<String> {
+        let Some(state) = states.peek(0).filter(|state| state.next.is_some()) else { return Vec::new() };
+
+        let mut live = Vec::new();
+        for (key, rule) in self.rules.iter() {
+            match state.status.rules.get(&key).filter(|status| status.is_current()) {
+                Some(status) => live.extend(status.alerts.keys().map(|tags| alert_id(key, tags))),
+                None => {
+                    let own = request.alerts.iter().filter(|(_, alert)| *alert.measurement == *rule.alert);
+                    live.extend(own.map(|(id, _)| id.clone()));
+                }
+            }
+        }
+
+        live.retain(|id| request.alerts.contains_key(id));
+        live
+    }
+
+    fn finish(&self, cx: &mut Cx<'_>, _states: &mut States<SourceState>) -> Vec<Flow> {
+        if cx.is_home() {
+            call(cx, RulesRequest::End { time: cx.now });
+        }
+        Vec::new()
+    }
+}
