@@ -15,7 +15,7 @@
 # make deb           a package for this machine's Debian or Ubuntu; make dist: an archive of the same files
 # make release       portable archive, Debian package and RPM, the chart, licence notices and checksums
 # make release-cli   an archive of the command-line programs alone, for macOS
-# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-storm, load-idle. ARGS=--help for options
+# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-rules, load-storm, load-idle. ARGS=--help for options
 # make load-compare  compare with another release or Kapacitor: BASELINE=old/kapacitord ARGS="fleet --members 3"
 # make bench         microbenchmarks; BENCH=crate for one crate
 # make proto         regenerate the protocol code after a change in proto/proto
@@ -32,7 +32,7 @@ export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 .PHONY: prerequisites prerequisites-dev prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all \
 	run demo demo-client test test-integration test-all stress upgrade-test deb dist release release-cli \
 	soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
-	load-routes load-storm load-idle load-compare fmt lint deny fresh proto check
+	load-routes load-rules load-storm load-idle load-compare fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -139,6 +139,9 @@ load-protocols: release-server
 
 load-routes: release-server
 	$(PYTHON) tools/bench/routed_storm.py "$(SERVER)" $(ARGS)
+
+load-rules: release-server
+	$(PYTHON) tools/bench/rule_groups.py "$(SERVER)" $(ARGS)
 
 load-idle: release-server
 	$(PYTHON) tools/bench/idle.py "$(SERVER)" $(ARGS)

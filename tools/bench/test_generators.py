@@ -78,6 +78,11 @@ class Generators(unittest.TestCase):
         [result] = self.results("idle.py", "--seconds 1 --settle 1")
         self.assertEqual(len(result["percent_of_core"]), 1)
 
+    def test_rule_groups(self):
+        [result] = self.results("rule_groups.py", "--groups 2 --interval 1 --cycles 2")
+        self.assertEqual(result["queries_due"], 40)
+        self.assertGreater(result["queries"], 0)
+
     def test_growth(self):
         results = self.results("growth.py", "--sizes 5 --settle 1")
         completed = [result["workload"] for result in results if "restart_s" in result]
