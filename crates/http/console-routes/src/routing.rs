@@ -27,7 +27,8 @@ pub async fn show(server: &Arc<Server>, request: &PageRequest) -> Result<Page, R
 
 fn routed_topics(catalog: &Catalog) -> Vec<String> {
     let routed = catalog.topics().filter(|(name, topic)| {
-        ***name != *RECEIVED && topic.handlers().iter().any(|handler| matches!(handler.role, Role::Route))
+        let has_route = topic.handlers().iter().any(|handler| matches!(handler.role, Role::Route));
+        ***name != *RECEIVED && (has_route || ***name == *prometheus_rules::TOPIC)
     });
     [RECEIVED.to_owned()].into_iter().chain(routed.map(|(name, _)| name.to_string())).collect()
 }
