@@ -58,7 +58,7 @@ class Store:
                 head = await reader.readuntil(b"\r\n\r\n")
                 length = head.lower().partition(b"content-length:")[2].partition(b"\r")[0]
                 writer.write(self.respond(head + await reader.readexactly(int(length or 0))))
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except (asyncio.IncompleteReadError, asyncio.CancelledError, ConnectionError):
             writer.close()
 
     def respond(self, request: bytes) -> bytes:
