@@ -39,6 +39,7 @@ mod propose;
 pub(crate) mod recovery;
 mod refusals;
 mod repair;
+mod repeats;
 pub mod replica;
 mod sender;
 mod serve;
@@ -91,6 +92,7 @@ pub struct Member {
     rpc_refusals: Refusals,
     control: Group,
     held_reports: HeldReports<propose::QueuedProposal>,
+    recent_proposals: repeats::RecentProposals,
     groups: Groups,
     identity: Identity,
     promise: Promise,
@@ -207,6 +209,7 @@ impl Member {
             rpc_refusals: Refusals::default(),
             control,
             held_reports: HeldReports::default(),
+            recent_proposals: Default::default(),
             groups,
             identity,
             promise,

@@ -28,8 +28,8 @@ const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 /// A larger report is proposed immediately, instead of sharing a round with the next command.
 const REPORT_BYTES_MAX: usize = 2 << 10;
 
-/// An encoded command, and the caller that waits for it to be proposed.
-pub(super) type QueuedProposal = (Bytes, oneshot::Sender<crate::journal::PendingProposal>);
+/// An encoded command with its sender, and the caller that waits for it to be proposed.
+pub(super) type QueuedProposal = (MemberId, Bytes, oneshot::Sender<crate::journal::PendingProposal>);
 
 fn control(kind: u32) -> Topic {
     Topic { kind, group: 0 }
@@ -93,7 +93,7 @@ impl Member {
         let encoding = catalog_store::encoding(&self.catalog());
         let body: Bytes = encoding(command.encode()).into();
         if leader == self.me() {
-            return self.propose_here(body).await;
+            return self.propose_here(leader, body).await;
         }
 
         match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
@@ -108,14 +108,16 @@ impl Member {
     }
 
     /// Proposes to the local control group. Fails unless this member leads it.
-    pub async fn propose_here(&self, command: Bytes) -> ProposeResponse {
+    pub async fn propose_here(&self, from: MemberId, command: Bytes) -> ProposeResponse {
         let is_report = command.len() <= REPORT_BYTES_MAX
             && Command::decode(&command).is_ok_and(|command| command.is_report());
         let (submitted, proposed) = oneshot::channel();
-        for (command, submitted) in self.held_reports.batch((command, submitted), is_report).await {
+        for (from, command, submitted) in self.held_reports.batch((from, command, submitted), is_report).await
+        {
             // A caller that has stopped waiting may have proposed its command elsewhere since.
             if !submitted.is_closed() {
-                let _ = submitted.send(self.control.propose(proposal(command)).boxed());
+                let propose = |command| self.control.propose(proposal(command)).boxed();
+                let _ = submitted.send(self.recent_proposals.once(from, command, propose));
             }
         }
 

@@ -147,7 +147,7 @@ impl Member {
                 }
                 Join::Founds => Ok(wire::encode(&self.claims_bootstrap())),
             },
-            kind::PROPOSE => Ok(wire::encode(&self.propose_here(body.clone()).await)),
+            kind::PROPOSE => Ok(wire::encode(&self.propose_here(from, body.clone()).await)),
             kind::READ_INDEX => Ok(wire::encode(&self.read_index_here().await)),
             kind::SETTLE => {
                 let (index, settled) = wire::decode(body)?;
