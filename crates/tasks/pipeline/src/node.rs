@@ -604,6 +604,11 @@ pub struct Cx<'a> {
     pub(crate) observation: Option<&'a Observation>,
 }
 
+/// The shard that does what a task must do only once.
+pub(crate) fn home_shard(task: &Name, shards: u32) -> u32 {
+    Placement::Whole(task.clone()).shard(&TagSet::empty(), shards)
+}
+
 impl Cx<'_> {
     /// Must be called before a node takes memory out of proportion to its input. Ends the task if
     /// `bytes` more are too many.
@@ -621,7 +626,7 @@ impl Cx<'_> {
     pub fn is_home(&self) -> bool {
         // There is a count of groups for each shard.
         let shards = self.stats.groups.len() as u32;
-        Placement::Whole(self.task.clone()).shard(&TagSet::empty(), shards) == self.identity.shard
+        home_shard(self.task, shards) == self.identity.shard
     }
 
     /// The group with that number in the input.

@@ -156,7 +156,12 @@ impl Shard {
                 .as_ref()
                 .map_or(Time::MAX, |operator| AnyNode::states(&*operator.node).due())
         };
-        let timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
+        let mut timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
+
+        // Without ticks, a rule group takes neither time nor memory in the shards that do not evaluate it.
+        if task.rules.is_some() && crate::node::home_shard(&task.id, self.shards) != self.number {
+            timed.clear();
+        }
         self.due = timed.iter().map(due).fold(self.due, Time::min);
 
         let (states, seen, traces, summaries) = Default::default();

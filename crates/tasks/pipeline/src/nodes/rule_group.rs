@@ -20,7 +20,7 @@ use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use model::{Event, Level, TagSet};
 use prometheus_rules::{GroupTask, Rule, RuleKey, Rules};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tick::Value;
 
 pub static KIND: Kind = Kind {
@@ -44,6 +44,10 @@ const LEVEL_FIELD: &str = "level";
 
 const VALUE_FIELD: &str = "value";
 
+/// By level. All rules share them.
+static LEVEL_CONDITIONS: LazyLock<[Vec<Value>; 4]> =
+    LazyLock::new(|| Level::ALL.map(|level| lambda(&format!("\"{LEVEL_FIELD}\" == '{}'", level.name()))));
+
 pub struct RuleGroup(pub Arc<Rules>);
 
 impl RuleGroup {
@@ -57,7 +61,7 @@ impl RuleGroup {
 pub(crate) fn alert(task: &GroupTask, key: RuleKey, rule: &Rule) -> Vec<Setting> {
     let string = |text: String| vec![Value::String(text.as_str().into())];
     let annotation = |name: &str| format!("(index .Fields \"{}{name}\")", Event::ANNOTATION_PREFIX);
-    let has_level = |level: Level| lambda(&format!("\"{LEVEL_FIELD}\" == '{}'", level.name()));
+    let has_level = |level: Level| LEVEL_CONDITIONS[level as usize].clone();
     let [summary, message, description] = ["summary", "message", "description"].map(annotation);
 
     vec![

@@ -17,7 +17,7 @@ use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
 use super::suppressed::{Observation, Search, SuppressedPoint};
-use super::templates::{Subject, Templates};
+use super::templates::{SharedTemplates, Subject};
 use super::timeline::{GAP_MAX, series_key};
 use super::warm_up::WarmUp;
 use super::watched::WatchedValue;
@@ -53,7 +53,7 @@ pub(super) struct Operator {
     gaps: Option<Arc<GapLog>>,
     lookback: Lookback,
     flapping: Option<Flapping>,
-    templates: Templates,
+    templates: Arc<SharedTemplates>,
     marks: Marks,
     all: bool,
     no_recoveries: bool,
@@ -165,8 +165,7 @@ impl<'a> FeedContext<'a> {
 
 impl Operator {
     pub fn new(alert: &Alert, cx: &Build<'_>) -> Result<Operator, String> {
-        let mut templates = Templates::parse(&alert.id, &alert.message, &alert.details, cx.server)?;
-        alert.annotations.iter().try_for_each(|(name, source)| templates.add_annotation(name, source))?;
+        let templates = SharedTemplates::of(alert, cx.server)?;
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
 
         let topics = alert.topics(cx);

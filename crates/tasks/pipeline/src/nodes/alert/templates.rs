@@ -2,6 +2,9 @@
 //! and `detailsInfo`, each of which contains the one before.
 
 mod details;
+mod shared;
+
+pub(crate) use shared::SharedTemplates;
 
 use crate::node::Server;
 use crate::tag_map::TagMap;
@@ -59,7 +62,7 @@ impl Templates {
         })
     }
 
-    pub fn add_annotation(&mut self, name: &str, source: &str) -> Result<(), String> {
+    fn add_annotation(&mut self, name: &str, source: &str) -> Result<(), String> {
         let template = Template::text(source, name).map_err(|error| error.to_string())?;
         self.annotations.push((format!("{}{name}", Event::ANNOTATION_PREFIX).into(), template));
         Ok(())

@@ -208,11 +208,6 @@ impl Node for Source {
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>) -> Vec<Flow> {
-        if !cx.is_home() {
-            states.set_due(Time::MAX);
-            return Vec::new();
-        }
-
         let state = states.get(0);
         if let Some(next) = state.next.filter(|next| *next <= cx.now) {
             self.start_due(cx, state, next);
