@@ -101,8 +101,14 @@ fn faults_of_the_members_change_no_alert() {
     let store = format!(
         "[[influxdb]]\nenabled = false\n[[prometheus]]\nurl = '{url}'\nremote-write-url = '{url}/api/v1/write'\n"
     );
-    let sites = Site::cluster(&store, "alone-after = '2s'\n");
-    let start = |at: usize| Some(sites[at].start_with(&["-hostname", &format!("member{at}")]));
+    let sites = Site::cluster(&store, "");
+
+    // Only the last survivor is isolated quickly. On a busy machine the others would be too, as they start, and each would notify.
+    let start_with = |at: usize, alone_after: &str| {
+        let environment = [("KAPACITOR_CLUSTER_ALONE_AFTER", alone_after)];
+        Some(sites[at].start_in(&environment, &["-hostname", &format!("member{at}")]))
+    };
+    let start = |at: usize| start_with(at, "10m");
     let mut servers = [0, 1, 2].map(start);
     await_health(&sites);
 
@@ -114,7 +120,7 @@ fn faults_of_the_members_change_no_alert() {
     let patient_since = active_at(servers[0].as_ref().unwrap(), "Patient", "steady");
 
     // Each member is killed while one alert is pending and another is firing.
-    for victim in 0..3 {
+    for (victim, alone_after) in [(1, "10m"), (2, "10m"), (0, "2s")] {
         let host = format!("killed{victim}");
         let survivor = (victim + 1) % 3;
         fleet.break_host(&host);
@@ -124,7 +130,7 @@ fn faults_of_the_members_change_no_alert() {
         expect(&pager, &host, 'F');
         assert_eq!(active_at(servers[survivor].as_ref().unwrap(), "Broken", &host), pending_since);
 
-        servers[victim] = start(victim);
+        servers[victim] = start_with(victim, alone_after);
         await_health(&sites);
     }
 
