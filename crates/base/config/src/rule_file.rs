@@ -52,6 +52,13 @@ pub fn read(text: &str) -> Result<RuleFile, String> {
 
 /// Whether a YAML file is meant as a rule file, even if it has errors.
 pub fn is_rule_file(text: &str) -> bool {
+    // Another definition can quote such lines in a string.
+    let has_other_keys = files::Document::from_yaml(text)
+        .is_ok_and(|file| !["groups", "spec", "items"].iter().any(|key| file.values.contains_key(*key)));
+    if has_other_keys {
+        return false;
+    }
+
     let has_rules = text.lines().any(|line| line.trim_start_matches([' ', '-']).starts_with("expr:"));
     let has_groups = text.lines().any(|line| line.trim_start().starts_with("groups:"));
     let is_manifest = text.contains("PrometheusRule") && text.contains("apiVersion");
@@ -162,6 +169,13 @@ mod tests {
         );
         assert_eq!(group_names(&format!("kind: List\nitems: [{}]", object("a"))), ["g"]);
         assert!(group_names("# no rules yet\n").is_empty() && group_names("groups:\n").is_empty());
+    }
+
+    #[test]
+    fn a_rule_file_is_recognized_despite_errors_but_not_in_a_string() {
+        assert!(is_rule_file(RULE) && is_rule_file(&format!("{RULE}   for: [")));
+        assert!(!is_rule_file("topic: t\nkind: post\nbody: |\n  groups:\n  - expr: up\n"));
+        assert!(!is_rule_file("route: {}\nreceivers: []\n# See the PrometheusRule and its apiVersion.\n"));
     }
 
     #[test]
