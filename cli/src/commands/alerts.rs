@@ -230,3 +230,23 @@ fn reason(author: &str, comment: &str) -> String {
     let author = if author.is_empty() { String::new() } else { format!(" by {author}") };
     if comment.is_empty() { author } else { format!("{author}: {comment}") }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_state_names_the_first_reason_why_nobody_is_notified() {
+        let mut alert = Alert::default();
+        assert_eq!(state(&alert), "");
+
+        alert.no_receiver = true;
+        assert_eq!(state(&alert), "no-receiver");
+
+        alert.muted = true;
+        assert_eq!(state(&alert), "muted");
+
+        alert.inhibited = true;
+        assert_eq!(state(&alert), "inhibited");
+    }
+}

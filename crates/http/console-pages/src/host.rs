@@ -77,7 +77,7 @@ fn state(why: &Why, alerts: &[Alert]) -> Option<State> {
 
     match why.stop.as_deref() {
         Some("pending") => Some(State::Pending),
-        Some("no-points" | "filtered" | "missing-field" | "error") => Some(State::NoData),
+        Some("no-points" | "filtered" | "missing-field" | "error" | "failed") => Some(State::NoData),
         Some("waiting" | "unknown") => None,
         _ => Some(State::Ok),
     }
@@ -97,6 +97,23 @@ fn silences(silences: &[Silence]) -> Markup {
                 span.meta { (moment(silence.start)) " to " (moment(silence.end)) " " (shown(&silence.author)) } " "
                 (short(&silence.comment, 200))
             } } }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_that_cannot_fire_is_not_ok() {
+        let state = |stop: &str| state(&Why { stop: Some(stop.to_owned()), ..Why::default() }, &[]);
+
+        assert!(matches!(state("below-threshold"), Some(State::Ok)));
+        assert!(matches!(state("pending"), Some(State::Pending)));
+        assert!(state("unknown").is_none());
+        for stop in ["no-points", "missing-field", "error", "failed"] {
+            assert!(matches!(state(stop), Some(State::NoData)), "{stop}");
         }
     }
 }

@@ -93,6 +93,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_a_relay_without_a_password_may_lack_tls() {
+        let requires_tls = |more: Value| {
+            let mut given =
+                json!({"host": "mail", "from": "a@b", "to": ["c@d"]}).as_object().unwrap().clone();
+            given.extend(more.as_object().unwrap().clone());
+            email(&given)["require_tls"] == true
+        };
+
+        assert!(!requires_tls(json!({"port": 25})));
+        assert!(
+            requires_tls(json!({"port": 587})) && requires_tls(json!({"port": 25, "password": "secret"}))
+        );
+    }
+
+    #[test]
     fn each_kind_makes_a_valid_receiver() {
         for essentials in &essentials::ALL {
             let value = |name: &str| match name {
