@@ -209,8 +209,69 @@ fn recorded_series_are_written_and_end_with_a_stale_marker() {
 }
 
 #[test]
-fn a_removed_rule_resolves_and_a_renamed_group_continues() {
+fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
     let setup = Setup::start("", &[]);
+    let reader = "  - {name: reader, interval: 200ms, rules: [{alert: Busy, expr: 'host:load > 1'}]}\n";
+    let recording =
+        "      - {record: 'host:load', expr: load}\n      - {alert: Near, expr: 'host:load > 0'}\n";
+    setup.store.set("load", &[("db1", 2.0)]);
+    setup.store.set("host:load > 1", &[("db1", 2.0)]);
+    setup.apply(&format!("{HOSTS}{recording}{reader}"), &[]);
+    setup.pager.expect("Busy db1", "F");
+    let fails = |rule: &str| {
+        let rules = setup.site.kapacitor(&["rules", "list"]);
+        rules.lines().any(|line| line.contains(rule) && line.contains("it reads host:load"))
+    };
+
+    // Two series with equal labels cannot be recorded.
+    setup.store.set("load", &[("db1", 2.0), ("db1", 3.0)]);
+    until("the rule of the same group to fail", || fails("Near"));
+
+    // The input of another group expires while the store refuses writes.
+    setup.store.fail_writes(Some(500));
+    until("the rule of the other group to fail", || fails("Busy"));
+    setup.store.set("host:load > 1", &[]);
+    setup.store.await_evaluations("load", 5);
+    assert_eq!(setup.pager.stories()["Busy db1"], "F");
+
+    // Other rules continue.
+    setup.fire_db1();
+    setup.pager.expect("DiskFull db1", "F");
+}
+
+#[test]
+fn removing_a_rule_resolves_no_alert_of_its_twin() {
+    let setup = Setup::start("", &[]);
+    let file = |rules: &str| format!("groups: [{{name: hosts, interval: 200ms, rules: [{rules}]}}]");
+    let second = "{alert: Twin, expr: second, for: 3s}";
+    setup.store.set("second", &[("db2", 1.0)]);
+    setup.apply(&file(&format!("{{alert: Twin, expr: first}}, {second}")), &[]);
+    setup.pager.expect("Twin db2", "F");
+
+    setup.apply(&file(second), &[]);
+    setup.store.await_evaluations("second", 40);
+    setup.store.set("second", &[]);
+    setup.pager.expect("Twin db2", "FR");
+}
+
+#[test]
+fn a_script_that_uses_the_topic_of_the_rules_is_not_routed() {
+    let setup = Setup::start("", &[]);
+    let script = "dbrp \"db\".\"rp\"\nstream|from()|alert().crit(lambda: TRUE).topic('prometheus:rules')";
+    setup.site.kapacitor(&["define", "own", "-tick", &setup.site.save("own.tick", script)]);
+    setup.site.kapacitor(&["enable", "own"]);
+    setup.server.write("db", "rp", "cpu value=1");
+    until("its alert", || setup.site.kapacitor(&["alerts"]).contains("cpu:nil"));
+
+    setup.fire_db1();
+    setup.pager.expect("DiskFull db1", "F");
+    assert_eq!(setup.pager.alerts().len(), 1);
+}
+
+#[test]
+fn a_removed_rule_resolves_and_a_renamed_group_continues() {
+    // This setting keeps only the alerts of scripts.
+    let setup = Setup::start("orphan-grace = '0s'", &[]);
     setup.store.set("other", &[("db2", 1.0)]);
     setup.apply(&format!("{HOSTS}      - {{alert: Other, expr: other}}\n"), &[]);
     setup.fire_db1();
@@ -274,7 +335,10 @@ fn a_wrong_file_changes_nothing() {
     }
 
     assert_eq!(setup.site.kapacitor(&["rules", "show", "node"]), before);
-    assert_eq!(setup.get("/kapacitor/v1/rules")["files"], json!([{"name": "node", "tasks": ["node.hosts"]}]));
+    assert_eq!(
+        setup.get("/kapacitor/v1/rules")["files"],
+        json!([{"name": "node", "shadow": false, "tasks": ["node.hosts"]}])
+    );
 }
 
 #[test]
@@ -370,8 +434,16 @@ fn shadow_mode_neither_notifies_nor_writes() {
     setup.store.await_evaluations("disk_used > 90", 5);
     assert!(setup.pager.alerts().is_empty() && !setup.store.has_writes());
 
+    let warnings = || setup.site.try_kapacitor(&["rules", "list"]).stderr;
+    assert!(warnings().contains("node is in shadow mode"), "{}", warnings());
+    assert!(setup.site.kapacitor(&["why", "DiskFull"]).contains("in shadow mode"));
+
     setup.apply(HOSTS, &[]);
     setup.pager.expect("DiskFull db1", "F");
+    assert_eq!(warnings(), "");
+
+    setup.site.kapacitor(&["disable", "node.hosts"]);
+    until("a warning", || warnings().contains("node.hosts is not running"));
 }
 
 #[test]

@@ -3,13 +3,14 @@
 use super::apply::{self, DRY_RUN, Mode, YES};
 use super::{Command, JSON};
 use crate::ctl::text::{columns, row};
-use crate::definition::server;
+use crate::definition::{rules, server};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use config::load_dir::{self, File, Format};
 use gofmt::flags::{self, Flag, Kind, ParsedFlags};
 use prometheus_rules::{GroupTask, RuleFile};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 pub(super) const RULES: Command = Command {
@@ -136,6 +137,7 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
 
     let text = |value: &Value| escape(value.as_str().unwrap_or_default(), Lines::One).to_string();
     let mut rows = vec![row(["File", "Task", "Rule", "Health", "Firing", "Pending", "Error"])];
+    let mut running = BTreeSet::new();
     for group in groups.as_array().into_iter().flatten() {
         let [file, name] = ["file", "name"].map(|key| group[key].as_str().unwrap_or_default());
         let task = GroupTask::id_of(file, name);
@@ -149,6 +151,23 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
                 [&group["file"], &rule["name"], &rule["health"], &rule["lastError"]].map(text);
             rows.push(vec![file, task.clone(), name, health, count("firing"), count("pending"), error]);
         }
+        running.insert(task);
     }
-    Ok(session.out.write_all(columns(&rows).as_bytes())?)
+
+    session.out.write_all(columns(&rows).as_bytes())?;
+    warn_of_idle_rules(session, &running)
+}
+
+/// Names the files and groups that notify nobody.
+fn warn_of_idle_rules(session: &mut Session<'_>, running: &BTreeSet<String>) -> Result<(), Failure> {
+    for file in rules::on_server(&session.client)?.files {
+        if file.shadow {
+            let name = escape(&file.name, Lines::One);
+            writeln!(session.err, "warning: {name} is in shadow mode, so it neither notifies nor writes")?;
+        }
+        for task in file.tasks.iter().filter(|task| !running.contains(*task)) {
+            writeln!(session.err, "warning: {task} is not running: see kapacitor show {task}")?;
+        }
+    }
+    Ok(())
 }

@@ -40,11 +40,10 @@ impl<'a> Labels<'a> {
 
     /// The name of the alert's task. Without one, or for a rule group, its `alertname` or else its topic.
     pub fn rule(&self) -> &'a str {
-        if self.task.is_empty() || prometheus_rules::is_topic(self.topic) {
-            self.tags.get("alertname").unwrap_or(self.topic)
-        } else {
-            self.task
+        if self.task.is_empty() {
+            return self.tags.get("alertname").unwrap_or(self.topic);
         }
+        self.tags.get("alertname").filter(|_| prometheus_rules::is_topic(self.topic)).unwrap_or(self.task)
     }
 }
 

@@ -155,7 +155,17 @@ impl Source {
 
     /// Whether its alerts have the labels and annotations of a Prometheus rule, to which nothing is added.
     pub fn is_prometheus(&self) -> bool {
-        has_prometheus_alerts(&self.topic, &self.task)
+        self.is_received() || self.is_rule()
+    }
+
+    /// Whether it is an alerting rule of a Prometheus rule group.
+    pub fn is_rule(&self) -> bool {
+        self.node.starts_with(prometheus_rules::NODE_STEM)
+    }
+
+    /// Whether its alerts enter the routing tree from a topic without a `route` handler.
+    pub(crate) fn is_always_routed(&self, topic: &str) -> bool {
+        topic == RECEIVED || (topic == prometheus_rules::TOPIC && self.is_rule())
     }
 
     /// Whether Farad raises its alerts about itself.
@@ -408,14 +418,9 @@ impl Alert {
     }
 }
 
-/// Whether the alerts that a task raises in a topic are received ones, or those of a rule group.
+/// Approximates [`Source::is_prometheus`] for an alert whose record may be gone.
 pub fn has_prometheus_alerts(topic: &str, task: &str) -> bool {
     if task.is_empty() { topic == RECEIVED } else { prometheus_rules::is_topic(topic) }
-}
-
-/// Whether the alerts of a topic enter the routing tree without a `route` handler.
-pub fn is_always_routed(topic: &str) -> bool {
-    topic == RECEIVED || topic == prometheus_rules::TOPIC
 }
 
 /// Alertmanager identifies an alert by all of its labels.

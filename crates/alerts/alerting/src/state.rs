@@ -117,9 +117,9 @@ impl Alerting {
         is_in_tree.then_some(tree)
     }
 
-    /// Whether a topic passes its alerts to the routing tree, if there is one.
+    /// Whether a topic passes alerts to the routing tree, if there is one.
     pub fn is_routed(&self, topic: &str) -> bool {
-        crate::record::is_always_routed(topic)
+        [crate::received::RECEIVED, prometheus_rules::TOPIC].contains(&topic)
             || self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
     }
 

@@ -298,6 +298,8 @@ objects! {
     }
     RuleFileSummary {
         name: String,
+        /// Its alerts are not routed, and it writes nothing.
+        shadow: bool,
         /// The IDs of the tasks of its groups.
         tasks: Vec<String>,
     }

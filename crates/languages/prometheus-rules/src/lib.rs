@@ -18,6 +18,9 @@ pub const TOPIC: &str = "prometheus:rules";
 /// The topic of the alerts of a file in shadow mode. They are not routed.
 pub const SHADOW_TOPIC: &str = "prometheus:shadow";
 
+/// Begins the names of the rules' alert nodes. It tells their alerts from those of a script that uses one of these topics.
+pub const NODE_STEM: &str = "rule";
+
 pub fn is_topic(topic: &str) -> bool {
     topic == TOPIC || topic == SHADOW_TOPIC
 }

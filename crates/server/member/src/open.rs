@@ -146,6 +146,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     let stopping = watch::Sender::new(false);
     let (to_server, requests) = mpsc::unbounded_channel();
     let find_task = Box::new(move |id: &str| for_effects.task(id));
+    let for_rules = router.clone();
+    let running_tasks = Box::new(move || for_rules.tasks().to_vec());
     let for_tables = Arc::downgrade(&replicated);
     let find_table = Box::new(move |name: &str| {
         for_tables.upgrade()?.catalog.read_recursive().tables().get(name).cloned()
@@ -160,6 +162,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     let home = Home {
         find_table,
         find_task,
+        running_tasks,
         level_of_severity,
         gate,
         stopping: stopping.subscribe(),

@@ -1,6 +1,7 @@
 //! Resolves the alerts whose sources are gone, after a grace period. The timers are in memory, so a new owner of
 //! [`Duty::Reconciler`] starts them again.
 
+mod delays;
 mod evidence;
 mod expiry;
 
@@ -11,6 +12,7 @@ use alerting::AlertKey;
 use alerting::Orphan;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
+use delays::Delays;
 use evidence::{Candidate, Evidence, Findings};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,14 +24,14 @@ use tokio::time::{Instant, sleep, timeout};
 /// Orphans in one command.
 const BATCH_MAX: usize = 500;
 
-/// The alerts of a removed rule end after this many intervals, as those of Prometheus do.
-const RULE_INTERVALS: u32 = 4;
+/// The time between two regular searches, if the grace period is zero. Otherwise it is the grace period.
+const PERIOD_WITHOUT_GRACE: Duration = Duration::from_secs(300);
 
 /// Shortest time between two searches.
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    if host.options.orphan_grace.is_zero() || host.options.provisional.is_some() {
+    if host.options.provisional.is_some() {
         return;
     }
 
@@ -112,59 +114,13 @@ impl Definitions {
     }
 }
 
-/// How long the orphans of a task wait for a successor.
-enum Delay {
-    /// The task's window and pending period, in addition to the grace period.
-    TimeToFire(Duration),
-    /// Instead of the grace period.
-    RuleGroup(Duration),
-}
-
-impl Delay {
-    fn of(task: &pipeline::Task) -> Delay {
-        match task.rule_group() {
-            Some(rules) => {
-                Delay::RuleGroup(RULE_INTERVALS * Duration::from_nanos(rules.interval().unsigned_abs()))
-            }
-            None => Delay::TimeToFire(task.graph.time_to_fire()),
-        }
-    }
-}
-
-/// For each name of an alerting Prometheus rule: the tasks that have one, and how long it needs to fire there.
-#[derive(Default)]
-struct RunningRules(BTreeMap<Name, Vec<(Name, Duration)>>);
-
-impl RunningRules {
-    fn of<'a>(tasks: impl Iterator<Item = &'a pipeline::Task>) -> RunningRules {
-        let mut running = RunningRules::default();
-        for task in tasks {
-            let Some(rules) = task.rule_group() else { continue };
-            for (_, rule) in rules.iter().filter(|(_, rule)| rule.is_alerting()) {
-                let nanos = rule.pending_period().saturating_add(rules.interval());
-                let tasks = running.0.entry(rule.name().into()).or_default();
-                tasks.push((task.id.clone(), Duration::from_nanos(nanos.unsigned_abs())));
-            }
-        }
-        running
-    }
-
-    /// A rule that has moved to another group is pending there, and its old alerts must last until it fires.
-    fn time_to_fire_elsewhere(&self, rule: &str, task: &str) -> Duration {
-        let elsewhere = self.0.get(rule).into_iter().flatten().filter(|(other, _)| **other != *task);
-        elsewhere.map(|(_, time)| *time).max().unwrap_or_default()
-    }
-}
-
 #[derive(Default)]
 struct Timers {
     /// As of the last search.
     definitions: Definitions,
     /// When each revision of an alert was first found without a source, for each delay that its reasons need.
     since: BTreeMap<(AlertKey, u64, Duration), Instant>,
-    /// The delay of each task, which is still needed after it is deleted.
-    delays: BTreeMap<Name, Delay>,
-    rules: RunningRules,
+    delays: Delays,
     /// The converted summaries that have had a source since the upgrade. The others are only listed.
     converted: BTreeSet<AlertKey>,
     /// When to search again for the last events of replaced runs, which follow the edit.
@@ -177,31 +133,26 @@ impl Timers {
     fn search(&mut self, host: &Host) -> Option<Vec<Candidate>> {
         let now = Instant::now();
         let grace = host.options.orphan_grace;
+        let period = if grace.is_zero() { PERIOD_WITHOUT_GRACE } else { grace };
         let tasks = host.runs.known.lock().tasks.clone();
         let catalog = host.catalog();
-        self.delays.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
-        self.delays.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), Delay::of(task))));
-        self.rules = RunningRules::of(tasks.values().map(|(_, task)| &**task));
+        self.delays.update(&catalog, tasks.values().map(|(_, task)| &**task));
 
         let definitions = Definitions::of(&catalog);
         if definitions != self.definitions {
             self.definitions = definitions;
-            self.follow_up = now.checked_add(grace);
+            self.follow_up = now.checked_add(period);
         } else if self.next.is_none_or(|next| next > now) {
             return None;
         }
 
         self.next = self.follow_up.filter(|at| *at > now);
-        let mut ttls = host.expiry_ttls(&tasks);
-
-        // A rule group ends its groups itself, without a TTL.
-        let rule_groups = tasks.iter().filter(|(_, (_, task))| task.rule_group().is_some());
-        ttls.extend(rule_groups.map(|(id, _)| (id.clone(), Duration::ZERO)));
+        let ttls = host.expiry_ttls(&tasks);
         let Findings { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
 
-        if has_detached_copies || !ttls.is_empty() {
-            self.next = self.next.or(now.checked_add(grace));
+        if has_detached_copies || !ttls.is_empty() || self.delays.has_rules() {
+            self.next = self.next.or(now.checked_add(period));
         }
         Some(candidates)
     }
@@ -210,7 +161,8 @@ impl Timers {
     fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
         let now = Instant::now();
         let before = std::mem::take(&mut self.since);
-        candidates.retain(|Candidate { orphan, measurement, expiry }| {
+        candidates.retain(|candidate| {
+            let Candidate { orphan, expiry, .. } = candidate;
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);
             if expiry.is_some() && !all_responded {
@@ -221,16 +173,7 @@ impl Timers {
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
 
-            let wait = match (self.delays.get(&orphan.key.task), expiry) {
-                (Some(Delay::RuleGroup(wait)), _) => {
-                    wait.saturating_add(self.rules.time_to_fire_elsewhere(measurement, &orphan.key.task))
-                }
-                // A series that reports has a group from its first point, so an expiry need not wait for the rule to fire again.
-                (_, Some(expiry)) => grace.saturating_add(expiry.ttl),
-                (Some(Delay::TimeToFire(time)), None) => grace.saturating_add(*time),
-                (None, None) => grace,
-            };
-            let due = since.checked_add(wait);
+            let due = self.delays.of(candidate, grace).and_then(|wait| since.checked_add(wait));
             self.next = self.next.into_iter().chain(due).min();
             due.is_some_and(|due| due <= now)
         });

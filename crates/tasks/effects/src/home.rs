@@ -24,6 +24,7 @@ pub struct Home {
     pub find_table: Box<FindTable>,
     /// Finds a running task by its id.
     pub find_task: Box<FindTask>,
+    pub running_tasks: Box<dyn Fn() -> Vec<Arc<Task>> + Send + Sync>,
     /// The level that the routing tree gives to a value of the label `severity`.
     pub level_of_severity: Box<dyn Fn(&str) -> model::Level + Send + Sync>,
     pub gate: Arc<handler::trial::Gate>,

@@ -30,3 +30,8 @@ impl Effects {
         }
     }
 }
+
+/// Lets the other tasks of this thread move to another one, if the work is long.
+fn compute<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
+    if is_long { tokio::task::block_in_place(work) } else { work() }
+}

@@ -242,7 +242,7 @@ impl Alerting {
         step.before = allocation.unlisted_level.unwrap_or(step.before);
         let verdicts = self.offer_to_handlers(publication, &step, &mut alert);
 
-        let is_routed = record::is_always_routed(&topic)
+        let is_routed = alert.source.is_always_routed(&topic)
             || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
         if is_routed && alert.is_firing() {
             alert.phase.routed.get_or_insert_with(|| event.tags.clone());

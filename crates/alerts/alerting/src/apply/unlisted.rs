@@ -152,7 +152,7 @@ impl Alerting {
         let mut handlers = self.topics.handlers(topic).to_vec();
         handlers.retain(|handler| refusal(handler, event, Level::Ok, self.clock).is_none());
 
-        let mut is_routed = crate::record::is_always_routed(topic);
+        let mut is_routed = alert.source.is_always_routed(topic);
         let mut targets = Vec::new();
         for handler in &handlers {
             match (&handler.role, self.log.key(topic, &handler.spec.id, &id)) {

@@ -74,6 +74,10 @@ pub(super) async fn explain(
         }
     };
 
+    if rules.task.shadow {
+        findings.notes.push("Its file is in shadow mode, so its alerts notify nobody.".to_owned());
+    }
+
     let group = &rules.task.group;
     let request = GetRuleGroups { task: Some(case.task.id.clone()), with_alerts: true };
     let status = engine.rule_groups(request).await.pop().and_then(|view| view.status).unwrap_or_default();

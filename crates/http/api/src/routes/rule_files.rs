@@ -12,14 +12,15 @@ const PREFIX: &str = "/kapacitor/v1/rules/";
 /// GET /rules
 pub async fn list(call: Call) -> Reply {
     let engine = &call.server.engine;
-    let mut tasks: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut files: BTreeMap<String, RuleFileSummary> = BTreeMap::new();
     for (id, group) in call.server.cpu.acquire().await.run(|| engine.stored_groups()) {
-        tasks.entry(group.file).or_default().push(id.to_string());
+        let new = RuleFileSummary { name: group.file.clone(), shadow: group.shadow, tasks: Vec::new() };
+        files.entry(group.file).or_insert(new).tasks.push(id.to_string());
     }
 
     Reply::object(RuleFiles {
         stores: engine.stores().0.iter().map(|store| store.name.clone()).collect(),
-        files: tasks.into_iter().map(|(name, tasks)| RuleFileSummary { name, tasks }).collect(),
+        files: files.into_values().collect(),
     })
 }
 

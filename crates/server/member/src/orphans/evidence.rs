@@ -25,8 +25,8 @@ pub struct Findings {
 
 pub struct Candidate {
     pub orphan: Orphan,
-    /// For an alert of a Prometheus rule, that is the rule's name.
-    pub measurement: Name,
+    /// The name of its Prometheus rule.
+    pub rule: Option<Name>,
     /// Set if the alert has a source unless its group is gone, which only the shards know.
     pub expiry: Option<Expiry>,
 }
@@ -119,15 +119,11 @@ impl<'a> Evidence<'a> {
                 }
 
                 let expiry = if reason.is_none() { self.expiry(alert) } else { None };
-                let expired =
-                    if alert.source.is_prometheus() { "its rule no longer yields it" } else { GROUP_EXPIRED };
+                let rule = alert.source.is_rule().then(|| alert.source.measurement.clone());
+                let expired = if rule.is_some() { "its rule no longer yields it" } else { GROUP_EXPIRED };
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| expired)) {
                     let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };
-                    found.candidates.push(Candidate {
-                        orphan,
-                        measurement: alert.source.measurement.clone(),
-                        expiry,
-                    });
+                    found.candidates.push(Candidate { orphan, rule, expiry });
                 }
             }
         }
@@ -156,7 +152,8 @@ impl<'a> Evidence<'a> {
     /// `None` unless the alert should end with its group.
     fn expiry(&self, alert: &Alert) -> Option<Expiry> {
         let source = &alert.source;
-        let ttl = *self.ttls.get(&source.task)?;
+        // A rule group ends its groups itself, without a TTL.
+        let ttl = if source.is_rule() { Duration::ZERO } else { *self.ttls.get(&source.task)? };
         let is_its_node = |node: &&Reach<'_>| {
             let is_its_topic = |topic: &str| {
                 topic == &*source.topic || task_of_topic(topic).and(task_of_topic(&source.topic)).is_some()

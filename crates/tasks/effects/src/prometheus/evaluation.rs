@@ -1,7 +1,7 @@
 //! One evaluation of a rule group. Its rules run in order and for the same time, so each sees what the earlier ones have written.
 
-use super::Store;
 use super::written::{Target, mark_stale};
+use super::{Store, compute};
 use crate::Effects;
 use handler::trial::SideEffectKind;
 use model::{TagSet, Time};
@@ -10,6 +10,7 @@ use pipeline::nodes::rule_group::evaluation::{Culprit, Fault, Part, ResultAlert,
 use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
 use prometheus_rules::templates::{Context, Tab, link};
 use prometheus_rules::{Group, Rule, RuleKey, Rules};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// A longer error of the store is cut off.
@@ -22,6 +23,9 @@ const QUERY_SERIES_MAX: usize = 100_000;
 const PART_BYTES: usize = 4 << 20;
 const PART_AGE: Duration = Duration::from_secs(1);
 
+/// Expanding the templates for more series takes milliseconds.
+const LARGE_RESULT: usize = 100;
+
 /// How often the templates of a rule may need the results of further queries.
 const QUERY_ROUNDS_MAX: usize = 16;
 
@@ -30,8 +34,8 @@ pub(super) struct Evaluation<'a> {
     call: &'a Call,
     rules: &'a Rules,
     time: Time,
-    /// The recording rules that have failed.
-    unwritten: Vec<(&'a str, Culprit)>,
+    /// The recorded metrics that are not being written.
+    unwritten: BTreeMap<&'a str, Culprit>,
     part: Part,
     part_bytes: usize,
     part_started: Instant,
@@ -45,7 +49,7 @@ impl<'a> Evaluation<'a> {
             call,
             rules,
             time,
-            unwritten: Vec::new(),
+            unwritten: BTreeMap::new(),
             part: Part::default(),
             part_bytes: 0,
             part_started,
@@ -57,6 +61,9 @@ impl<'a> Evaluation<'a> {
         if let Ok(target) = &target {
             let started = Instant::now();
             let written = self.write(target, RuleKey::ALERTS, alert_series.to_vec()).await;
+            if written.as_ref().is_err_and(|fault| fault.culprit == Culprit::Store) {
+                self.note_unwritable(&target.store);
+            }
             self.add_result(RuleKey::ALERTS, started, written.map(|()| Vec::new()));
         }
 
@@ -134,16 +141,28 @@ impl<'a> Evaluation<'a> {
         };
 
         if let Err(fault) = &outcome {
-            self.unwritten.push((&rule.record, fault.culprit));
+            self.unwritten.insert(&rule.record, fault.culprit);
         }
         outcome.map(|()| Vec::new())
     }
 
+    /// A store that refuses `ALERTS` also refuses what other groups record. A group with an alert to lose always writes `ALERTS`.
+    fn note_unwritable(&mut self, store: &Store) {
+        let read: BTreeSet<&'a str> = self.group().rules.iter().flat_map(|rule| words(&rule.expr)).collect();
+        let is_same_store =
+            |name: &str| self.effects.stores.find(name).is_ok_and(|other| other.name == store.name);
+
+        let tasks = (self.effects.home.running_tasks)();
+        let groups = tasks.iter().filter_map(|task| Some(&task.rule_group()?.task));
+        for writer in groups.filter(|other| !other.shadow && is_same_store(&other.store)) {
+            let recorded = writer.group.rules.iter().filter_map(|rule| read.get(rule.record.as_str()));
+            self.unwritten.extend(recorded.map(|name| (*name, Culprit::Store)));
+        }
+    }
+
     /// Fails for a rule that reads a series which could not be written. Its alerts would resolve when the old samples expire.
     fn check_inputs(&self, rule: &Rule) -> Result<(), Fault> {
-        let ends_name = |char: char| !char.is_alphanumeric() && char != '_' && char != ':';
-        let reads = |name: &str| !name.is_empty() && rule.expr.split(ends_name).any(|word| word == name);
-        match self.unwritten.iter().find(|(name, _)| reads(name)) {
+        match words(&rule.expr).find_map(|word| self.unwritten.get_key_value(word)) {
             Some((name, culprit)) => {
                 Err(Fault { culprit: *culprit, why: format!("it reads {name}, which could not be written") })
             }
@@ -220,7 +239,9 @@ impl<'a> Evaluation<'a> {
         let mut queries = 0;
         let mut series = 0;
         for _ in 0..QUERY_ROUNDS_MAX {
-            let instances = results::alerts(self.group(), rule, samples, &context);
+            let instances = compute(samples.len() > LARGE_RESULT, || {
+                results::alerts(self.group(), rule, samples, &context)
+            });
             let missing = context.take_missing_queries();
             if missing.is_empty() {
                 return instances.map_err(Fault::of_rule);
@@ -247,4 +268,10 @@ impl<'a> Evaluation<'a> {
         }
         Err(Fault::of_rule("its templates make too many queries"))
     }
+}
+
+/// The words of an expression that could be the names of metrics.
+fn words(expr: &str) -> impl Iterator<Item = &str> {
+    let ends_name = |char: char| !char.is_alphanumeric() && char != '_' && char != ':';
+    expr.split(ends_name).filter(|word| !word.is_empty())
 }

@@ -1,7 +1,7 @@
 //! The client of one store, and the list of those that are configured.
 
-use super::remote_write;
 use super::response::{self, RangeSeries};
+use super::{compute, remote_write};
 use crate::clusters::response_budget;
 use http_client::{SettingError, Tls, root_cause};
 use limits::{Failure, permanent};
@@ -184,7 +184,7 @@ impl Store {
                     return Err(Fault::of_rule("there is no memory for its result"));
                 }
             }
-            parse(response.status(), &body)
+            compute(body.len() > UNCOUNTED_BYTES, || parse(response.status(), &body))
         })
         .await
     }
@@ -199,7 +199,8 @@ impl Store {
                 .header(CONTENT_ENCODING, "snappy")
                 .header("X-Prometheus-Remote-Write-Version", "0.1.0")
                 .body(remote_write::encode(time, part));
-            self.exchange(request, check_written).await?;
+            let written = self.exchange(request, check_written).await;
+            written.map_err(|fault| Fault { why: format!("remote write: {}", fault.why), ..fault })?;
         }
         Ok(())
     }
@@ -241,7 +242,7 @@ async fn check_written(response: Response) -> Result<(), Fault> {
         return Ok(());
     }
 
-    let why = format!("the store refuses the write with {status}: {}", String::from_utf8_lossy(&body).trim());
+    let why = format!("the store responds with {status}: {}", String::from_utf8_lossy(&body).trim());
     let is_about_samples = matches!(status, StatusCode::BAD_REQUEST | StatusCode::CONFLICT);
     Err(if is_about_samples { Fault::of_rule(why) } else { Fault::of_store(why) })
 }

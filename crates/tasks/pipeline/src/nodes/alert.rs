@@ -345,6 +345,10 @@ impl Alert {
 }
 
 impl Definition for Alert {
+    fn stem(&self) -> Option<&str> {
+        self.rule.is_some().then_some(prometheus_rules::NODE_STEM)
+    }
+
     fn own_properties(&self, kinds: &[InlineKind]) -> Vec<String> {
         let open = if self.receiver == Receiver::Handler { self.handlers.last() } else { None };
         let methods = kinds.iter().map(|kind| kind.method.name);
