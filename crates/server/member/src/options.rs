@@ -64,7 +64,7 @@ pub struct Options {
     pub events_per_turn: usize,
     /// Points further in the future reach no task; zero for no limit.
     pub future_limit: Duration,
-    /// Time before an alert whose source is gone is resolved; zero for never.
+    /// Time before a script's alert whose source is gone is resolved; zero for never.
     pub orphan_grace: Duration,
     /// Begin a trial, unless the cluster is live.
     pub trial: bool,

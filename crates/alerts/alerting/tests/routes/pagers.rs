@@ -51,6 +51,21 @@ fn a_group_is_acknowledged_once_all_of_its_alerts_are() {
 }
 
 #[test]
+fn an_alert_that_a_twin_rule_continues_is_neither_repeated_nor_resolved_and_can_be_acknowledged() {
+    let [first, second] = ["Disk:dc=eu", "Disk:dc=eu#2"];
+    let of_rule = |event: &mut model::Event| {
+        event.node = "rule2".into();
+        event.tags = model::TagSet::new([("alertname", "Disk"), ("dc", "eu")]);
+    };
+
+    let mut story = story(true);
+    story.report(second, Critical, of_rule).until(40).report(first, Critical, of_rule).until(60);
+    story.report(second, Ok, of_rule).until(200).owner = Owner::new(2);
+    story.until(300).acknowledge(first, Critical).until(400).report(first, Ok, of_rule).until(500);
+    assert_eq!(story.contents(), ["+Disk:dc=eu#2", "+Disk:dc=eu#2 acknowledged", "-Disk:dc=eu#2"]);
+}
+
+#[test]
 fn without_the_setting_no_acknowledgement_is_sent() {
     let mut story = story(false);
     story.level("a", Critical).until(40).acknowledge("a", Critical).until(300);

@@ -62,7 +62,7 @@ tables! {
         /// windows and joins; 0s means no limit.
         future_limit "future-limit": Duration = days(30), own;
         /// Time after which an alert whose task, alert node or group was removed by an edit is resolved, in
-        /// addition to its rule's window and pending period; 0s means never.
+        /// addition to its rule's window and pending period; 0s means never. Prometheus rules ignore it.
         orphan_grace "orphan-grace": Duration = minutes(5), own;
         /// Longest time for which a small write waits to be committed together with others, which saves CPU.
         /// Writes wait only while many independent clients write; 0s means never.

@@ -106,8 +106,12 @@ impl Survey<'_> {
             return false;
         }
 
+        // Another record can have taken the place of a listed one, such as that of a twin rule.
+        let current = self.current.values().filter(|current| current.listed.is_some());
+        let of_current = current.map(|current| current.alert.ack.is_some());
+        let of_former = self.former_firing().map(|(listed, _)| is_acknowledged(self.state, listed));
         self.still_listed().next().is_some()
-            && self.still_listed().all(|(listed, _)| is_acknowledged(self.state, listed))
+            && of_current.chain(of_former).all(|is_acknowledged| is_acknowledged)
     }
 
     /// When a new alert has waited for `group_wait`. One that joins an open incident does not wait.

@@ -101,7 +101,7 @@ impl<'a> Survey<'a> {
         current.chain(self.former_firing())
     }
 
-    fn former_firing(&self) -> impl Iterator<Item = (&ListedAlert, &Option<Hold>)> {
+    pub fn former_firing(&self) -> impl Iterator<Item = (&ListedAlert, &Option<Hold>)> {
         self.former.values().filter_map(|former| match &former.fate {
             Fate::Firing(hold) => Some((&*former.listed, hold)),
             Fate::Ended(_) | Fate::EndedSilently => None,

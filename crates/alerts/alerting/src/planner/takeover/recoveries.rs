@@ -56,14 +56,19 @@ impl Search<'_> {
         let notified_at = logged.incident_notified_at();
 
         // An occurrence can continue under another task or topic than the listed one.
-        let firing: BTreeSet<_> = firing_alerts(self.state, key)
-            .into_iter()
-            .map(|alert| (&*alert.state.id, alert.starts()))
-            .collect();
+        let alerts = firing_alerts(self.state, key);
+        let firing: BTreeSet<_> = alerts.iter().map(|alert| (&*alert.state.id, alert.starts())).collect();
         let has_ended = |listed: &ListedAlert| !firing.contains(&(&*listed.key.id, listed.alert.starts));
         let ended = listing.alerts.iter().filter(|(_, listed)| listed.is_confirmed && has_ended(listed));
-        let resolved: Vec<_> =
+        let mut resolved: Vec<_> =
             ended.filter_map(|entry| Some((entry, self.resolved_during(&entry.1, notified_at)?))).collect();
+
+        // No recovery was due if a Prometheus rule already had an alert with the same labels.
+        let rules = alerts.iter().filter(|alert| alert.source.is_rule());
+        let rule_starts: BTreeMap<_, _> = rules.map(|alert| (&alert.tags, alert.phase.since)).collect();
+        resolved.retain(|((_, listed), period)| {
+            rule_starts.get(&listed.alert.labels).is_none_or(|since| *since >= period.start)
+        });
 
         // A notification that is due replaces the unrecorded one, and must keep its idempotency key.
         if resolved.is_empty() || matches!(plan(self.state, key, self.context).action, Action::Send(_)) {
