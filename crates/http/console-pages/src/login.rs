@@ -23,7 +23,7 @@ pub fn form(&Login { back, name, problem, has_sso }: &Login<'_>) -> Markup {
             p { a.button.primary href=(crate::url::page(&["login", "sso"], &[("back", back)])) { "Log in with single sign-on" } }
             p.meta { "Or use a local account:" }
         }
-        form.box method="post" action="/console/login" {
+        form.box.narrow method="post" action="/console/login" {
             input type="hidden" name="back" value=(back);
             label {
                 "Name"

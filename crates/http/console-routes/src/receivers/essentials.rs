@@ -69,18 +69,32 @@ pub const ALL: [Essentials; 8] = [
     },
 ];
 
+/// The other kinds whose names need more than a capital letter.
+const TITLES: &[(&str, &str)] = &[
+    ("bigpanda", "BigPanda"),
+    ("googlechat", "Google Chat"),
+    ("hipchat", "HipChat"),
+    ("incidentio", "incident.io"),
+    ("mqtt", "MQTT"),
+    ("ntfy", "ntfy"),
+    ("opsgenie", "Opsgenie (API v1)"),
+    ("pagerduty", "PagerDuty (Events API v1)"),
+    ("servicenow", "ServiceNow"),
+    ("snmptrap", "SNMP trap"),
+    ("sns", "Amazon SNS"),
+    ("tcp", "TCP"),
+    ("victorops", "VictorOps"),
+];
+
 pub fn of(kind: &str) -> Option<&'static Essentials> {
     ALL.iter().find(|essentials| essentials.kind == kind)
 }
 
 /// The name of a kind in a person's words.
 pub fn title(kind: &str) -> String {
-    match (of(kind), kind) {
-        (Some(essentials), _) => essentials.title.to_owned(),
-        (None, "pagerduty") => "PagerDuty (Events API v1)".to_owned(),
-        (None, "opsgenie") => "Opsgenie (API v1)".to_owned(),
-        (None, _) => console_pages::text::label(kind),
-    }
+    let listed = TITLES.iter().find(|(listed, _)| *listed == kind).map(|(_, title)| *title);
+    let title = of(kind).map(|essentials| essentials.title).or(listed);
+    title.map_or_else(|| console_pages::text::label(kind), str::to_owned)
 }
 
 impl Essentials {

@@ -31,12 +31,8 @@ impl Evidence<'_> {
 
     /// Samples of the measurement that a source names. Empty if none has arrived.
     fn samples<'s>(&'s self, source: &'s Source) -> impl Iterator<Item = &'s Measurement> + Clone {
-        let is_read = move |(db, rp, name): &Place| {
-            self.task.dbrps.contains(&(db.clone(), rp.clone()))
-                && source.reads_from(db, rp)
-                && source.measurement.as_ref() == Some(name)
-        };
-        self.arrivals.iter().filter(move |(place, _)| is_read(place)).map(|(_, measurement)| measurement)
+        let read = self.task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp));
+        read.filter_map(|(db, rp)| self.arrivals.get(&(db.clone(), rp.clone(), source.measurement.clone()?)))
     }
 
     fn sources_above(&self, node: usize) -> Vec<&Source> {
