@@ -297,6 +297,9 @@ fn a_moved_rule_fires_throughout_its_new_pending_period() {
 
     setup.apply(&format!("{HOSTS}  - {{name: other, interval: 200ms, rules: [{moved}]}}\n"), &[]);
     setup.store.await_evaluations("moved", 40);
+    let why = setup.site.kapacitor(&["why", "Moved"]);
+    assert!(why.contains("pager") && !why.contains("has not got it"), "{why}");
+
     setup.store.set("moved", &[]);
     setup.pager.expect("Moved db2", "FR");
 }
