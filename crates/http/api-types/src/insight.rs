@@ -107,10 +107,7 @@ impl Step {
 impl Noise {
     /// The ID of an alert, after its rule unless it names that. Default IDs are the same in all tasks.
     pub fn title(&self) -> String {
-        let names_rule = self
-            .id
-            .strip_prefix(&self.rule)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with([' ', '/', ':']));
+        let names_rule = self.id.strip_prefix(&self.rule).is_some_and(|rest| rest.starts_with([' ', '/']));
         if names_rule { self.id.clone() } else { format!("{} {}", self.rule, self.id).trim_end().to_owned() }
     }
 
