@@ -113,14 +113,18 @@ impl Alerting {
     /// The routing tree, if the alert is in it.
     pub fn tree_of(&self, topic: &str, alert: &Alert) -> Option<&Tree> {
         let tree = self.tree.as_ref()?;
-        let is_in_tree = alert.phase.routed.is_some() && self.is_routed(topic);
+        let is_in_tree = alert.phase.routed.is_some()
+            && (alert.source.is_always_routed(topic) || self.has_route_handler(topic));
         is_in_tree.then_some(tree)
     }
 
-    /// Whether a topic passes alerts to the routing tree, if there is one.
+    /// Whether a topic passes any alerts to the routing tree, if there is one.
     pub fn is_routed(&self, topic: &str) -> bool {
-        [crate::received::RECEIVED, prometheus_rules::TOPIC].contains(&topic)
-            || self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
+        [crate::received::RECEIVED, prometheus_rules::TOPIC].contains(&topic) || self.has_route_handler(topic)
+    }
+
+    fn has_route_handler(&self, topic: &str) -> bool {
+        self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
     }
 
     /// The handlers of a topic, or the integrations of a routed receiver.
@@ -224,10 +228,10 @@ impl Alerting {
 
     /// Replaces the handlers of a topic. Those that keep their IDs keep their logs.
     pub fn set_handlers(&mut self, topic: &Name, handlers: Vec<Handler>) {
-        let was_routed = self.is_routed(topic);
+        let was_routed = self.has_route_handler(topic);
         self.topics.set_handlers(topic, handlers);
         self.register_receivers(topic);
-        if self.is_routed(topic) != was_routed {
+        if self.has_route_handler(topic) != was_routed {
             self.index_groups();
         }
     }
@@ -311,7 +315,9 @@ impl Alerting {
             }
 
             for alert in routed_changes(after, before) {
-                self.groups.add(tree, &AlertKey::new(topic, id, alert), alert);
+                if self.tree_of(topic, alert).is_some() {
+                    self.groups.add(tree, &AlertKey::new(topic, id, alert), alert);
+                }
             }
         }
     }

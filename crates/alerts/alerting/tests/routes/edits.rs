@@ -46,6 +46,25 @@ fn a_recovery_follows_the_deletion_of_the_route_handler() {
 }
 
 #[test]
+fn in_the_topic_of_the_rules_only_a_script_needs_a_route_handler() {
+    const TOPIC: &str = "prometheus:rules";
+    let of_script = |event: &mut Event| event.topics = vec![TOPIC.into()];
+    let of_rule = |event: &mut Event| {
+        of_script(event);
+        event.node = "rule2".into();
+    };
+
+    let mut story = Story::routed(json!({"group_by": ["host"], "repeat_interval": "5m"}));
+    story.apply(Command::DefineHandler { topic: TOPIC.into(), handler: spec("h", "route", json!({})) });
+    story.report("script", Critical, of_script).until(10).report("rule", Critical, of_rule).until(50);
+
+    let limits = OutboxLimits::default();
+    story.apply(Command::DeleteHandler { topic: TOPIC.into(), id: "h".into(), now: story.now, limits });
+    story.until(500);
+    assert_eq!(story.got, ["30 webhook0 +script", "40 webhook0 +rule", "340 webhook0 +rule"]);
+}
+
+#[test]
 fn a_pending_recovery_follows_its_endpoint() {
     for (urls, expected) in [
         (&["inserted", "one", "two"][..], &["100 webhook1 -a", "100 webhook2 -a"][..]),
