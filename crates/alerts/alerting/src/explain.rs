@@ -1,6 +1,6 @@
 //! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
 
-use crate::log::{EntryKind, Failure, GroupKey, LastDelivery, fingerprint};
+use crate::log::{EntryKind, Failure, GroupKey, LastDelivery};
 use crate::plan::{Action, Context, LatestValues, Reason, plan};
 use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::notes::Fact;
@@ -113,16 +113,13 @@ impl Alerting {
         let mut former = alert.previously_routed().map(|before| tree.groups_of(&before)).unwrap_or_default();
         former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
 
-        // A rule can continue an alert that was sent for another group, for its twin or for Prometheus.
-        let continued = alert.source.is_rule().then(|| fingerprint(id, &alert.tags));
-
+        let fingerprint = alert.fingerprint(&alert.routed_labels(self.severities()));
         let mut receivers = Vec::new();
         for (index, ((name, group), definition)) in current.iter().chain(&former).enumerate() {
             for handler in self.handlers(name) {
                 let Some(key) = self.log.key(name, &handler.spec.id, group) else { continue };
                 let listed = self.log.get(&key).listed().iter().filter(|(print, listed)| {
-                    Some(*print) == continued
-                        || (listed.key.id == *id && listed.key.task == alert.source.task)
+                    *print == fingerprint || (listed.key.id == *id && listed.key.task == alert.source.task)
                 });
 
                 let has = listed

@@ -135,10 +135,6 @@ pub struct Failure {
 
 /// Identifies an alert in a notification, whichever topics have it.
 pub fn fingerprint(id: &str, labels: &TagSet) -> u64 {
-    // Twin Prometheus rules number their IDs. To a receiver, their equal alerts are one, which ends with the last of them.
-    let unnumbered = id.rsplit_once('#').map(|(first, _)| first);
-    let id = unnumbered.filter(|first| *first == prometheus_rules::alert_id(labels)).unwrap_or(id);
-
     xxh3_64_with_seed(labels.as_bytes(), xxh3_64(id.as_bytes()))
 }
 

@@ -2,10 +2,11 @@
 
 use crate::Hold;
 use crate::displaced::HANDOVER_MAX;
+use crate::log::fingerprint;
 use crate::received::{self, RECEIVED};
 use alert_types::notification::{UTC_OFFSET, string_pairs};
 use alert_types::{Ack, HandlerSpec, Labels, event_bytes};
-use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
+use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value, short_id};
 use routing::Severities;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -345,6 +346,16 @@ impl Alert {
         }
         let name = if self.source.task.is_empty() { self.state.id.as_str() } else { &self.source.task };
         filled([("alertname", name), ("severity", severities.label(self.level()))], tags)
+    }
+
+    /// Identifies the alert in a notification, by its [routed labels](Self::routed_labels). Records with one fingerprint are one
+    /// alert to a receiver, which ends with the last of them.
+    pub(crate) fn fingerprint(&self, labels: &TagSet) -> u64 {
+        // As in Alertmanager, the labels alone decide, whichever rule or server has raised it.
+        if self.source.is_rule() {
+            return fingerprint(&short_id(prometheus_rules::alert_id(labels)), labels);
+        }
+        fingerprint(&self.state.id, labels)
     }
 
     pub fn routed_annotations(&self) -> TagSet {

@@ -6,6 +6,7 @@ pub mod column;
 pub mod event;
 #[cfg(test)]
 mod golden;
+mod id;
 pub mod level;
 pub mod mask;
 pub mod row;
@@ -17,6 +18,7 @@ pub mod value;
 
 pub use column::{Column, Data, Strings};
 pub use event::{Event, EventState, Identity, Inhibitor, Purpose};
+pub use id::short_id;
 pub use level::Level;
 pub use mask::Mask;
 pub use row::Row;

@@ -1,6 +1,5 @@
 //! Silences and acknowledgements.
 
-use crate::log::fingerprint;
 use crate::record::SelectedAlert;
 use crate::{Alert, Alerting, Error, Hold};
 use alert_types::notes::{Fact, clipped};
@@ -101,7 +100,7 @@ impl Alerting {
     /// Routed receivers may still have the alert's level, because the acknowledgement has withheld the lower one.
     fn route_again(&mut self, topic: &Name, alert: &Alert) {
         let Some(tree) = self.tree_of(topic, alert) else { return };
-        let id = fingerprint(&alert.state.id, &alert.routed_labels(self.severities()));
+        let id = alert.fingerprint(&alert.routed_labels(self.severities()));
 
         let groups = tree.groups_of(alert).into_iter();
         let mut keys: Vec<_> =

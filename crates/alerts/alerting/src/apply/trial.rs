@@ -1,6 +1,6 @@
 //! The end of a trial. The log says that receivers have what the trial withheld, while they have what another server has sent.
 
-use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId, fingerprint};
+use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId};
 use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
@@ -141,7 +141,7 @@ impl Alerting {
         for alert in ended.collect::<Vec<_>>() {
             let labels = alert.routed_labels(self.severities());
             let listed =
-                (fingerprint(id, &labels), listed(&AlertKey::new(topic, id, &alert), &alert, labels));
+                (alert.fingerprint(&labels), listed(&AlertKey::new(topic, id, &alert), &alert, labels));
             let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();
             for ((receiver, name), group) in groups {
                 for key in self.log.keys(&receiver, &name) {

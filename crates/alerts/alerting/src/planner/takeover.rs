@@ -4,7 +4,7 @@
 mod recoveries;
 
 use crate::displaced::HANDOVER_MAX;
-use crate::log::{EntryKind, GroupKey, KnownLevel, Listing, LogEntry, ReceiverId, fingerprint};
+use crate::log::{EntryKind, GroupKey, KnownLevel, Listing, LogEntry, ReceiverId};
 use crate::plan::group::{is_acknowledged, listed, next_flush};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::subscription::DeliveryMode;
@@ -80,7 +80,7 @@ fn routed_doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) 
 
     for candidate in candidates(state, now) {
         let labels = candidate.alert.routed_labels(state.severities());
-        let id = fingerprint(&candidate.key.id, &labels);
+        let id = candidate.alert.fingerprint(&labels);
 
         for ((receiver, name), group) in tree.groups_of(&candidate.alert) {
             for key in state.log.keys(&receiver, &name) {

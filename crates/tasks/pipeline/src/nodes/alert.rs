@@ -104,20 +104,6 @@ pub static KIND: Kind = Kind {
     ],
 };
 
-/// Bytes of the id of an event. Topics, the history and the store keep it as a key.
-const ID_BYTES_MAX: usize = 500;
-
-/// Shortens a long id of an event. A hash of the whole takes the place of its end, so that different ids stay different.
-pub fn short_id(mut id: String) -> String {
-    if id.len() > ID_BYTES_MAX {
-        let hash = format!("~{:032x}", xxhash_rust::xxh3::xxh3_128(id.as_bytes()));
-        id.truncate(id.floor_char_boundary(ID_BYTES_MAX - hash.len()));
-        id.push_str(&hash);
-        id.shrink_to_fit();
-    }
-    id
-}
-
 /// Moves an event from triggered to inhibited in the statistics. The node cannot know that another alert
 /// inhibits it. This is found only when the event is applied to the catalog.
 pub fn count_inhibited(stats: &NodeStats, level: Level) {

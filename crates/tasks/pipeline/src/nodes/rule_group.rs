@@ -89,7 +89,7 @@ fn lambda(source: &str) -> Vec<Value> {
 
 /// The ID that a rule's alert node gives to these tags.
 pub fn alert_id(key: RuleKey, tags: &TagSet) -> String {
-    super::alert::short_id(prometheus_rules::alert_id(tags) + &id_suffix(key))
+    model::short_id(prometheus_rules::alert_id(tags) + &id_suffix(key))
 }
 
 /// Keeps the alerts of rules with the same name and labels apart, so that one cannot resolve the other's.

@@ -106,7 +106,6 @@ impl Survey<'_> {
             return false;
         }
 
-        // Another record can have taken the place of a listed one, such as that of a twin rule.
         let current = self.current.values().filter(|current| current.listed.is_some());
         let of_current = current.map(|current| current.alert.ack.is_some());
         let of_former = self.former_firing().map(|(listed, _)| is_acknowledged(self.state, listed));

@@ -2,7 +2,7 @@
 
 use crate::groups::{Group, GroupName};
 use crate::hold::GroupRecoveries;
-use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry, fingerprint};
+use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry};
 use crate::plan::Context;
 use crate::record::Origin;
 use crate::record::has_prometheus_alerts;
@@ -185,7 +185,7 @@ fn current_alerts<'a>(
     for key in &group.alerts {
         let Some(alert) = state.topics.by_key(key) else { continue };
         let labels = alert.routed_labels(state.severities());
-        let id = fingerprint(&key.id, &labels);
+        let id = alert.fingerprint(&labels);
 
         // An alert in several topics is held only if all of them hold it.
         let has_unheld_copy = alerts.get(&id).is_some_and(|copy| copy.hold.is_none());

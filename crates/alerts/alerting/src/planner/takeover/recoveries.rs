@@ -6,7 +6,7 @@ use crate::log::{EntryKind, GroupKey, ListedAlert, Listing, ReceiverId};
 use crate::plan::group::{flush_schedule, has_later_event};
 use crate::plan::{Action, Context, LatestValues, firing_alerts, plan};
 use crate::subscription::DeliveryMode;
-use crate::{AlertKey, Alerting};
+use crate::{Alert, AlertKey, Alerting};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -63,12 +63,11 @@ impl Search<'_> {
         let mut resolved: Vec<_> =
             ended.filter_map(|entry| Some((entry, self.resolved_during(&entry.1, notified_at)?))).collect();
 
-        // No recovery was due if a Prometheus rule already had an alert with the same labels.
-        let rules = alerts.iter().filter(|alert| alert.source.is_rule());
-        let rule_starts: BTreeMap<_, _> = rules.map(|alert| (&alert.tags, alert.phase.since)).collect();
-        resolved.retain(|((_, listed), period)| {
-            rule_starts.get(&listed.alert.labels).is_none_or(|since| *since >= period.start)
-        });
+        // No recovery was due while another record had the same fingerprint.
+        let fingerprint = |alert: &Alert| alert.fingerprint(&alert.routed_labels(self.state.severities()));
+        let starts: BTreeMap<_, _> =
+            alerts.iter().map(|alert| (fingerprint(alert), alert.phase.since)).collect();
+        resolved.retain(|((id, _), period)| starts.get(id).is_none_or(|since| *since >= period.start));
 
         // A notification that is due replaces the unrecorded one, and must keep its idempotency key.
         if resolved.is_empty() || matches!(plan(self.state, key, self.context).action, Action::Send(_)) {

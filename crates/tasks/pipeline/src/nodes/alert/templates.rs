@@ -87,7 +87,7 @@ impl Templates {
 
     /// Renders the id of an event. `scratch` is a buffer for reuse, whose content is lost.
     pub fn id(&self, subject: Subject<'_>, scratch: &mut String) -> Result<String, template::Error> {
-        render(&self.id, &self.id_info(subject), scratch).map(super::short_id)
+        render(&self.id, &self.id_info(subject), scratch).map(model::short_id)
     }
 
     /// Renders the message and the details of an event. `scratch` is a buffer for reuse, whose content is

@@ -364,15 +364,6 @@ proptest! {
 }
 
 #[test]
-fn long_ids_get_a_hash() {
-    let long = "é".repeat(400);
-    let short = super::short_id(long.clone());
-    assert!((490..=500).contains(&short.len()) && short.starts_with("éé"), "{short}");
-    assert_ne!(super::short_id(long + "x"), short);
-    assert_eq!(super::short_id("e".repeat(500)), "e".repeat(500));
-}
-
-#[test]
 fn unlisted_alerts_are_found_without_memory_for_traces() {
     use crate::node::SearchOutcome::{Complete, Incomplete, Truncated};
 
