@@ -100,6 +100,12 @@ impl Setup {
         serde_json::from_str(&self.server.request("GET", path, "").body).unwrap()
     }
 
+    fn await_unwritten_input(&self, rule: &str) {
+        until(&format!("the unwritten input of {rule}"), || {
+            self.site.kapacitor(&["why", rule]).contains("It reads host:load, which could not be written")
+        });
+    }
+
     fn fire_db1(&self) {
         self.store.set("disk_used > 90", &[("db1", 95.5)]);
         until("the alert", || self.get("/api/v1/alerts")["data"]["alerts"][0]["state"] == "firing");
@@ -195,7 +201,7 @@ fn recorded_series_are_written_and_end_with_a_stale_marker() {
 
     // The alert's input expires while the store refuses writes.
     setup.store.fail_writes(Some(500));
-    until("the rule to fail", || setup.site.kapacitor(&["rules", "list"]).contains("it reads host:load"));
+    setup.await_unwritten_input("Busy");
     setup.store.set("host:load > 1", &[]);
     setup.store.await_evaluations("load", 3);
     assert_eq!(setup.pager.stories()["Busy db1"], "F");
@@ -218,25 +224,25 @@ fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
     setup.store.set("host:load > 1", &[("db1", 2.0)]);
     setup.apply(&format!("{HOSTS}{recording}{reader}"), &[]);
     setup.pager.expect("Busy db1", "F");
-    let fails = |rule: &str| {
-        let rules = setup.site.kapacitor(&["rules", "list"]);
-        rules.lines().any(|line| line.contains(rule) && line.contains("it reads host:load"))
-    };
 
     // Two series with equal labels cannot be recorded.
     setup.store.set("load", &[("db1", 2.0), ("db1", 3.0)]);
-    until("the rule of the same group to fail", || fails("Near"));
+    setup.await_unwritten_input("Near");
 
     // The input of another group expires while the store refuses writes.
     setup.store.fail_writes(Some(500));
-    until("the rule of the other group to fail", || fails("Busy"));
+    setup.await_unwritten_input("Busy");
     setup.store.set("host:load > 1", &[]);
     setup.store.await_evaluations("load", 5);
     assert_eq!(setup.pager.stories()["Busy db1"], "F");
 
-    // Other rules continue.
-    setup.fire_db1();
-    setup.pager.expect("DiskFull db1", "F");
+    // Another program still records the series.
+    setup.store.set("host:load > 1", &[("db2", 2.0)]);
+    setup.pager.expect("Busy db2", "F");
+    assert_eq!(setup.pager.stories()["Busy db1"], "F");
+
+    setup.store.fail_writes(None);
+    setup.pager.expect("Busy db1", "FR");
 }
 
 #[test]
@@ -302,6 +308,21 @@ fn a_moved_rule_fires_throughout_its_new_pending_period() {
 
     setup.store.set("moved", &[]);
     setup.pager.expect("Moved db2", "FR");
+}
+
+#[test]
+fn a_moved_rule_resolves_during_its_new_pending_period() {
+    let setup = Setup::start("", &[]);
+    setup.fire_db1();
+    setup.pager.expect("DiskFull db1", "F");
+
+    let moved = HOSTS.replace("name: hosts", "name: disks").replace("labels:", "for: 1h\n        labels:");
+    setup.apply(&moved, &[]);
+    setup.store.await_evaluations("disk_used > 90", 15);
+    assert_eq!(setup.pager.stories()["DiskFull db1"], "F");
+
+    setup.store.set("disk_used > 90", &[]);
+    setup.pager.expect("DiskFull db1", "FR");
 }
 
 #[test]

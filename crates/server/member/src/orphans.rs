@@ -4,6 +4,7 @@
 mod delays;
 mod evidence;
 mod expiry;
+mod successors;
 
 use crate::host::Host;
 use crate::membership::Membership;
@@ -43,6 +44,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
         if may_act(&host) {
             if let Some(mut candidates) = timers.search(&host) {
                 let all_responded = expiry::remove_live(&host, &*membership, &mut candidates).await;
+                successors::find(&host, &*membership, &mut candidates).await;
                 let due = timers.due(candidates, all_responded, host.options.orphan_grace);
                 propose(&host, &*membership, &timers.definitions, &due).await;
             }
@@ -151,7 +153,7 @@ impl Timers {
         let Findings { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
 
-        if has_detached_copies || !ttls.is_empty() || self.delays.has_rules() {
+        if has_detached_copies || !ttls.is_empty() || self.delays.has_rule_groups() {
             self.next = self.next.or(now.checked_add(period));
         }
         Some(candidates)
@@ -174,7 +176,11 @@ impl Timers {
             self.since.insert(key, since);
 
             let due = self.delays.of(candidate, grace).and_then(|wait| since.checked_add(wait));
-            self.next = self.next.into_iter().chain(due).min();
+
+            // Each result of a successor can shorten the wait.
+            let next_result =
+                candidate.rule.as_ref().and_then(|_| now.checked_add(self.delays.interval(&orphan.key.task)));
+            self.next = self.next.into_iter().chain(due).chain(next_result).min();
             due.is_some_and(|due| due <= now)
         });
         candidates.into_iter().map(|candidate| candidate.orphan).collect()

@@ -9,7 +9,7 @@ use engine::prometheus::Store;
 use engine::{Engine, GetRuleGroups};
 use model::{TagSet, Time};
 use pipeline::nodes::rule_group::evaluation::Fault;
-use pipeline::nodes::rule_group::status::{AlertState, RuleStatus};
+use pipeline::nodes::rule_group::status::{AlertState, RuleStatus, UnwrittenInput};
 use prometheus_rules::results::{Sample, selector};
 use prometheus_rules::{Rule, Rules};
 use promql::Comparison;
@@ -188,7 +188,7 @@ impl Question<'_> {
         Some(steps)
     }
 
-    /// The stop if the rule's latest result was not applied.
+    /// Why the rule's latest result was not applied, or not in full.
     fn failure(&self) -> Option<Step> {
         let status = self.status?;
         if let Some(failure) = &status.failure {
@@ -198,8 +198,18 @@ impl Question<'_> {
             return Some(timed_step(Stage::Input, Some(Stop::Error), failure.since, text));
         }
 
-        let text = |time: &str| format!("After an outage, its results are ignored until {time}.");
-        status.ignored_until.map(|until| timed_step(Stage::Input, Some(Stop::Waiting), until, text))
+        if let Some(until) = status.ignored_until {
+            let text = |time: &str| format!("After an outage, its results are ignored until {time}.");
+            return Some(timed_step(Stage::Input, Some(Stop::Waiting), until, text));
+        }
+
+        let UnwrittenInput { metric, latest, .. } = status.unwritten_input.as_ref()?;
+        let text = |time: &str| {
+            format!(
+                "It reads {metric}, which could not be written at {time}, so its alerts do not resolve yet."
+            )
+        };
+        Some(timed_step(Stage::Input, None, *latest, text))
     }
 
     async fn ask_store(&self) -> Verdict {

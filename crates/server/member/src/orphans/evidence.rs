@@ -6,7 +6,7 @@ use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
 use catalog::Catalog;
-use model::Name;
+use model::{Name, TagSet};
 use pipeline::Task;
 use pipeline::node::ExpiringAlert;
 use pipeline::nodes::alert::GROUP_EXPIRED;
@@ -25,10 +25,18 @@ pub struct Findings {
 
 pub struct Candidate {
     pub orphan: Orphan,
-    /// The name of its Prometheus rule.
-    pub rule: Option<Name>,
+    /// Set for the alert of a Prometheus rule.
+    pub rule: Option<RuleAlert>,
     /// Set if the alert has a source unless its group is gone, which only the shards know.
     pub expiry: Option<Expiry>,
+}
+
+pub struct RuleAlert {
+    /// Of the rule.
+    pub name: Name,
+    pub tags: TagSet,
+    /// How long another rule may need to continue it. See [`super::successors`].
+    pub time_to_fire: Duration,
 }
 
 pub struct Expiry {
@@ -119,7 +127,11 @@ impl<'a> Evidence<'a> {
                 }
 
                 let expiry = if reason.is_none() { self.expiry(alert) } else { None };
-                let rule = alert.source.is_rule().then(|| alert.source.measurement.clone());
+                let rule = alert.source.is_rule().then(|| RuleAlert {
+                    name: alert.source.measurement.clone(),
+                    tags: alert.tags.clone(),
+                    time_to_fire: Duration::ZERO,
+                });
                 let expired = if rule.is_some() { "its rule no longer yields it" } else { GROUP_EXPIRED };
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| expired)) {
                     let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };

@@ -64,7 +64,7 @@ impl<'a> Evaluation<'a> {
             if written.as_ref().is_err_and(|fault| fault.culprit == Culprit::Store) {
                 self.note_unwritable(&target.store);
             }
-            self.add_result(RuleKey::ALERTS, started, written.map(|()| Vec::new()));
+            self.add_result(RuleKey::ALERTS, started, written.map(|()| Vec::new()), None);
         }
 
         for (key, rule) in self.rules.iter() {
@@ -78,7 +78,8 @@ impl<'a> Evaluation<'a> {
                 Ok(target) => self.evaluate(target, key, rule).await,
                 Err(fault) => Err(fault.clone()),
             };
-            self.add_result(key, started, alerts);
+            let unwritten_input = self.unwritten_input(rule).map(|(name, _)| name.to_owned());
+            self.add_result(key, started, alerts, unwritten_input);
         }
 
         let is_kept = |key| self.rules.name(key).is_some();
@@ -109,14 +110,20 @@ impl<'a> Evaluation<'a> {
         self.time.saturating_sub(target.query_offset)
     }
 
-    fn add_result(&mut self, key: RuleKey, started: Instant, mut alerts: Result<Vec<ResultAlert>, Fault>) {
+    fn add_result(
+        &mut self,
+        key: RuleKey,
+        started: Instant,
+        mut alerts: Result<Vec<ResultAlert>, Fault>,
+        unwritten_input: Option<String>,
+    ) {
         if let Err(Fault { why, .. }) = &mut alerts {
             *why = alert_types::clip(why, ERROR_BYTES_MAX).to_owned();
         }
 
         self.part_bytes += alerts.iter().flatten().map(ResultAlert::bytes).sum::<usize>();
         let duration = i64::try_from(started.elapsed().as_nanos()).unwrap_or(i64::MAX);
-        self.part.0.push(RuleResult { key, duration, alerts });
+        self.part.0.push(RuleResult { key, duration, alerts, unwritten_input });
     }
 
     /// Returns false if another member has taken over the shard.
@@ -134,12 +141,11 @@ impl<'a> Evaluation<'a> {
         key: RuleKey,
         rule: &'a Rule,
     ) -> Result<Vec<ResultAlert>, Fault> {
-        let outcome = match self.check_inputs(rule) {
-            Ok(()) if rule.is_alerting() => return self.alerts(target, rule).await,
-            Ok(()) => self.record(target, key, rule).await,
-            Err(fault) => Err(fault),
-        };
+        if rule.is_alerting() {
+            return self.alerts(target, rule).await;
+        }
 
+        let outcome = self.record(target, key, rule).await;
         if let Err(fault) = &outcome {
             self.unwritten.insert(&rule.record, fault.culprit);
         }
@@ -160,14 +166,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Fails for a rule that reads a series which could not be written. Its alerts would resolve when the old samples expire.
-    fn check_inputs(&self, rule: &Rule) -> Result<(), Fault> {
-        match words(&rule.expr).find_map(|word| self.unwritten.get_key_value(word)) {
-            Some((name, culprit)) => {
-                Err(Fault { culprit: *culprit, why: format!("it reads {name}, which could not be written") })
-            }
-            None => Ok(()),
-        }
+    /// A metric that the rule reads, and that could not be written. Its old samples expire, unless another program writes it too.
+    fn unwritten_input<'r>(&self, rule: &'r Rule) -> Option<(&'r str, Culprit)> {
+        words(&rule.expr).find_map(|word| Some((word, *self.unwritten.get(word)?)))
     }
 
     async fn query(&self, store: &Store, expr: &str, time: Time) -> Result<Vec<Sample>, Fault> {
@@ -177,6 +178,10 @@ impl<'a> Evaluation<'a> {
     async fn record(&self, target: &Target, key: RuleKey, rule: &Rule) -> Result<(), Fault> {
         if !target.store.is_writable() && !self.rules.task.shadow {
             return Err(Fault::of_store("the store has no remote-write-url"));
+        }
+
+        if let Some((name, culprit)) = self.unwritten_input(rule) {
+            return Err(Fault { culprit, why: format!("it reads {name}, which could not be written") });
         }
 
         let samples = self.query(&target.store, &rule.expr, self.data_time(target)).await?;

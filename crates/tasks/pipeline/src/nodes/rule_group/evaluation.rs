@@ -15,6 +15,8 @@ pub struct RuleResult {
     pub duration: i64,
     /// A recording rule has no alerts.
     pub alerts: Result<Vec<ResultAlert>, Fault>,
+    /// A recorded metric that the rule reads, and that could not be written.
+    pub unwritten_input: Option<String>,
 }
 
 /// A series for which the expression of an alerting rule holds.

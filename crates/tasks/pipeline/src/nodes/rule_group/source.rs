@@ -1,7 +1,7 @@
 //! The operator of a rule group. It starts the evaluations, and tracks which alerts enter and leave their results.
 
 use super::evaluation::{Culprit, Part, ResultAlert, RuleResult};
-use super::status::{AlertState, Failure, GroupStatus, RuleStatus, TrackedAlert};
+use super::status::{AlertState, Failure, GroupStatus, RuleStatus, TrackedAlert, UnwrittenInput};
 use super::{alert_id, series};
 use crate::edge::{Flow, Mark, Message};
 use crate::group::Group;
@@ -87,7 +87,7 @@ impl Source {
         time: Time,
         result: RuleResult,
     ) -> Option<Flow> {
-        let RuleResult { key, duration, alerts } = result;
+        let RuleResult { key, duration, alerts, unwritten_input } = result;
         let name = self.rules.name(key)?;
         let rule = status.rules.entry(key).or_default();
         rule.evaluated_at = time;
@@ -104,6 +104,7 @@ impl Source {
         };
 
         self.note_success(rule, time);
+        self.note_input(rule, time, unwritten_input);
         if rule.ignored_until.is_some() {
             return None;
         }
@@ -136,6 +137,21 @@ impl Source {
         rule.failure = None;
     }
 
+    /// An input counts as unwritten until its recording rule has had time to catch up.
+    fn note_input(&self, rule: &mut RuleStatus, time: Time, unwritten: Option<String>) {
+        let interval = self.rules.interval();
+        rule.unwritten_input.take_if(|input| {
+            let ended_by = input.latest.saturating_add(interval);
+            let catch_up = ended_by.saturating_sub(input.since).min(CATCH_UP_MAX);
+            !(input.latest..ended_by.saturating_add(catch_up)).contains(&time)
+        });
+
+        if let Some(metric) = unwritten {
+            let since = rule.unwritten_input.as_ref().map_or(time, |input| input.since);
+            rule.unwritten_input = Some(UnwrittenInput { metric, since, latest: time });
+        }
+    }
+
     /// Drops the alerts that have ended, and those of removed rules. Returns the marks that end their groups.
     fn drop_ended(&self, cx: &Cx<'_>, status: &mut GroupStatus) -> Vec<Mark> {
         let mut ended: BTreeSet<TagSet> = BTreeSet::new();
@@ -159,8 +175,11 @@ impl Source {
 
 /// Replaces the alerts of a rule by those of a result. The others are kept as absent.
 fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) {
+    let may_resolve = rule.unwritten_input.is_none();
     for alert in rule.alerts.values_mut() {
-        alert.absent_since.get_or_insert(time);
+        if may_resolve || alert.state != AlertState::Firing {
+            alert.absent_since.get_or_insert(time);
+        }
     }
 
     for latest in alerts {

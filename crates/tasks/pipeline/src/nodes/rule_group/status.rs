@@ -25,6 +25,8 @@ pub struct RuleStatus {
     pub succeeded_at: Option<Time>,
     /// After an outage, results are ignored until this time.
     pub ignored_until: Option<Time>,
+    /// While it is set, results resolve no alert.
+    pub unwritten_input: Option<UnwrittenInput>,
     /// By their tags.
     pub alerts: BTreeMap<TagSet, TrackedAlert>,
 }
@@ -35,6 +37,15 @@ pub struct Failure {
     pub fault: Fault,
     /// The time of the first one.
     pub since: Time,
+}
+
+/// A recorded metric that a rule reads, and whose series may be missing because they could not be written.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UnwrittenInput {
+    pub metric: String,
+    /// The first and the latest evaluation that have found it so.
+    pub since: Time,
+    pub latest: Time,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -75,6 +86,7 @@ impl GroupStatus {
     pub fn without_alerts(&self) -> GroupStatus {
         let health = |rule: &RuleStatus| RuleStatus {
             failure: rule.failure.clone(),
+            unwritten_input: rule.unwritten_input.clone(),
             alerts: BTreeMap::new(),
             ..*rule
         };
@@ -95,6 +107,6 @@ impl RuleStatus {
 
     /// Whether [`Self::alerts`] follows from its latest evaluation.
     pub fn is_current(&self) -> bool {
-        self.failure.is_none() && self.ignored_until.is_none()
+        self.failure.is_none() && self.ignored_until.is_none() && self.unwritten_input.is_none()
     }
 }

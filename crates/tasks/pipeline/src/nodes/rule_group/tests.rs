@@ -79,8 +79,8 @@ impl Ruler {
         self.shard.load(&store, &mut |_| Some(self.task.clone())).unwrap();
     }
 
-    /// The next evaluation. Each rule's result is the hosts of a string, one letter each, or a failure for `!`. Returns the
-    /// events, as `ID LEVEL`.
+    /// The next evaluation. Each rule's result is the hosts of a string, one letter each, or a failure for `!`. With capitals
+    /// or `?`, the rule has an unwritten input. Returns the events, as `ID LEVEL`.
     fn evaluate(&mut self, results: &[&str]) -> Vec<String> {
         let call =
             (0..3).find_map(|_| self.tick(self.shard.due().max(self.now)).pop()).expect("an evaluation");
@@ -109,9 +109,10 @@ impl Ruler {
             let alerts = if *hosts == "!" {
                 Err(Fault::of_store("down"))
             } else {
-                Ok(hosts.chars().map(alert).collect())
+                Ok(hosts.to_lowercase().chars().filter(|host| *host != '?').map(alert).collect())
             };
-            RuleResult { key, duration: 0, alerts }
+            let is_unwritten = hosts.contains(|host: char| host == '?' || host.is_uppercase());
+            RuleResult { key, duration: 0, alerts, unwritten_input: is_unwritten.then(|| "load".into()) }
         });
 
         let response = NodeResponse {
@@ -171,6 +172,12 @@ fn alerts_follow_the_results_and_not_the_failures() {
         ("0s", "0s", ".!!!!!!aa..", "..........."),
         ("0s", "0s", "!!!!!!aa..", ".........."),
         ("2m", "0s", "a!!!!!!aaaaa", "...........F"),
+        // With an unwritten input, alerts fire and pending periods end. Recoveries wait until the input has caught up.
+        ("2m", "0s", "AAA", "..F"),
+        ("2m", "0s", "AA?AAA", ".....F"),
+        ("0s", "0s", "a?..", "F..R"),
+        ("0s", "0s", "a?.a.", "F...R"),
+        ("0s", "0s", "a??????...", "F........R"),
     ] {
         let mut ruler =
             Ruler::new(json!([{"alert": "A", "expr": "up", "for": pending, "keep_firing_for": keep_firing}]));
