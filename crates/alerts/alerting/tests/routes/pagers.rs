@@ -66,6 +66,22 @@ fn an_alert_that_a_twin_rule_continues_is_neither_repeated_nor_resolved_and_can_
 }
 
 #[test]
+fn twin_rules_with_shortened_ids_are_one_alert() {
+    let path = "p".repeat(600);
+    let [first, second] =
+        ["", "#2"].map(|suffix| &*model::short_id(format!("Disk:path={path}{suffix}")).leak());
+    let of_rule = |event: &mut model::Event| {
+        event.node = "rule2".into();
+        event.tags = model::TagSet::new([("alertname", "Disk"), ("path", &path)]);
+    };
+
+    let mut story = story(false);
+    story.report(first, Critical, of_rule).until(40).report(second, Critical, of_rule).until(200);
+    story.report(first, Ok, of_rule).until(400).report(second, Ok, of_rule).until(600);
+    assert_eq!(story.contents(), [format!("+{first}"), format!("-{first}")]);
+}
+
+#[test]
 fn without_the_setting_no_acknowledgement_is_sent() {
     let mut story = story(false);
     story.level("a", Critical).until(40).acknowledge("a", Critical).until(300);
