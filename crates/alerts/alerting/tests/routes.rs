@@ -107,7 +107,7 @@ impl Story {
         let mut alert = Box::new(self.member.catalog.alerting().topics.latest("cpu", host).unwrap().clone());
         std::sync::Arc::make_mut(&mut alert.state).time += SECOND;
         let report = Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
-        self.apply(Command::MergeIsolation { member: 2, fork: 0, reports: vec![report] })
+        self.apply(Command::MergeIsolation { member: 2, fork: 0, reports: vec![report], now: self.now })
     }
 
     fn end_rejoin(&mut self) -> &mut Story {

@@ -111,10 +111,10 @@ impl Catalog {
                 return dropped(state.drop_delivery(*id, *reason, Some(error)));
             }
             Command::MergeReports { member, fork, reports } => {
-                state.merge(*member, *fork, reports, Comparison::History)
+                state.merge(*member, *fork, reports, Comparison::History, state.clock)
             }
-            Command::MergeIsolation { member, fork, reports } => {
-                state.merge(*member, *fork, reports, Comparison::LastState)
+            Command::MergeIsolation { member, fork, reports, now } => {
+                state.merge(*member, *fork, reports, Comparison::LastState, *now)
             }
             Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 

@@ -512,6 +512,7 @@ pub enum Command {
         member: MemberId,
         fork: u64,
         reports: Vec<Report>,
+        now: Time,
     },
     /// Takes over alerts of a rejoining member, each with its topic. Needs cluster version 5.
     AdoptAlerts {

@@ -139,7 +139,7 @@ impl Alerting {
     }
 
     /// `fork` is the last command that both the member and the cluster had applied before the isolation.
-    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report], comparison: Comparison) {
+    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report], comparison: Comparison, now: Time) {
         self.rejoins.set_deadline(member, None);
         // A member that has missed the end of the trial has sent nothing.
         let has_sent = !self.trial.has_withheld(fork);
@@ -154,6 +154,8 @@ impl Alerting {
                     if self.merge_alert(&topic, alert, fork) && *topic == *RECEIVED {
                         self.deadlines.set(&alert.state.id.as_str().into(), *deadline);
                     }
+                    self.note_alert(&topic, &alert.state.id, &alert.source.task, now, Fact::Merged);
+
                     for (key, entry) in entries {
                         if let Some(sent) = sent(entry) {
                             self.merge_handler(key, alert, entry, sent, fork, comparison);
@@ -191,7 +193,6 @@ impl Alerting {
         if is_adopted {
             self.adopt_reported(topic, alert);
         }
-        self.note_alert(topic, &id, &alert.source.task, self.clock, Fact::Merged);
 
         // Each side has escalated only what it saw.
         let escalations =

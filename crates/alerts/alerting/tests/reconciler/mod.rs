@@ -309,7 +309,7 @@ fn the_last_events_of_a_run_follow_their_node_through_a_reload() {
 #[test]
 fn a_rejoin_without_progress_ends_by_the_clock_of_the_reconciler() {
     let mut side = World::new(OutboxLimits::default()).cluster;
-    side.apply(catalog::Command::MergeIsolation { member: 2, fork: 0, reports: Vec::new() });
+    side.apply(catalog::Command::MergeIsolation { member: 2, fork: 0, reports: Vec::new(), now: 0 });
     let rejoining =
         [HOUR, HOUR + catalog::rejoin::REJOIN_MAX - 1, HOUR + catalog::rejoin::REJOIN_MAX].map(|now| {
             side.run_timers(now);
@@ -335,7 +335,7 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
         status_since: 0,
     };
     side.apply(catalog::Command::Found { cluster: "c".into(), shards: 1, replication: 1, member, now: 0 });
-    side.apply(catalog::Command::MergeIsolation { member: 2, fork: 0, reports: Vec::new() });
+    side.apply(catalog::Command::MergeIsolation { member: 2, fork: 0, reports: Vec::new(), now: 0 });
     side.run_timers(HOUR);
     side.run_timers(2 * HOUR);
     assert!(side.member.catalog.is_rejoining(2));
@@ -372,7 +372,7 @@ fn known_after_merges(last: &[(Level, i64)]) -> Level {
         let entries = vec![(key.clone(), LogEntry { sent, ..LogEntry::default() })];
         let reports =
             vec![Report::Alert { topic: "cpu".into(), alert: alert.clone().into(), deadline: None, entries }];
-        side.apply(catalog::Command::MergeIsolation { member, fork, reports });
+        side.apply(catalog::Command::MergeIsolation { member, fork, reports, now: 0 });
     }
 
     side.member.catalog.alerting().log.get(&key).level_instead_of(Critical).unwrap_or(Critical)

@@ -343,6 +343,7 @@ impl World {
             member: side.owner.id,
             fork,
             reports: state.reports_after(0),
+            now: self.now,
         });
     }
 
@@ -357,7 +358,7 @@ impl World {
 
         self.cluster.owner.submitted.withdrawn.extend(submitted.withdrawn);
         self.is_outage = false;
-        self.cluster.apply(Command::MergeIsolation { member: id, fork, reports });
+        self.cluster.apply(Command::MergeIsolation { member: id, fork, reports, now: self.now });
         for (host, level, time) in std::mem::take(&mut self.backlog) {
             self.cluster.point(host, level, time, now);
         }

@@ -10,7 +10,7 @@ use serde_json::json;
 impl Story {
     pub(super) fn merge(&mut self, isolated: &Story, fork: u64) -> &mut Story {
         let reports = isolated.member.catalog.alerting().reports_after(fork);
-        self.apply(Command::MergeIsolation { member: 2, fork, reports })
+        self.apply(Command::MergeIsolation { member: 2, fork, reports, now: self.now })
     }
 
     fn with_partial_view() -> Story {

@@ -127,6 +127,9 @@ fn what_an_isolated_member_has_withheld_after_the_end_is_sent() {
     isolated.apply(Command::Isolate { member: "m".into(), now: 0, limits }).level("a", Critical).until(10);
     let reports = isolated.member.catalog.alerting().reports_after(fork);
     assert_eq!(isolated.got, ["10 h +a"]);
-    cluster.cut_over(&[]).apply(Command::MergeIsolation { member: 1, fork, reports }).level("a", Critical);
+    cluster
+        .cut_over(&[])
+        .apply(Command::MergeIsolation { member: 1, fork, reports, now: 0 })
+        .level("a", Critical);
     assert_eq!(cluster.apply(Command::EndRejoin { member: 1, now: 0, limits }).until(50).got, ["10 h +a"]);
 }

@@ -2,10 +2,14 @@
 
 use super::{SECOND, expect};
 use alerting::record::SelectedAlert;
+use api_types::NoiseOrder;
+use catalog::Command;
+use insight::{NOISE_PERIOD, NoiseQuery};
 use model::Level;
 use serde_json::json;
-use test_engine::Member;
+use std::sync::atomic::{AtomicBool, Ordering};
 use test_engine::receivers::{handler, silence};
+use test_engine::{Member, change_catalog};
 use test_support::http::{Response, Server};
 use test_support::until_async;
 
@@ -174,6 +178,58 @@ async fn failures_and_holds_after_the_first_delivery_are_named() {
     expect_timeline(member, "router", &["fired", "delivered"]).await;
     write(member, "host=router", &[(0, 5)]).await;
     expect_timeline(member, "router", &["fired", "delivered", "resolved", "failed"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failing_reminder_is_named_beside_the_first_delivery() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let has_accepted = AtomicBool::new(false);
+    let receiver = Server::start(move |_| {
+        Response::status(if has_accepted.swap(true, Ordering::Relaxed) { 503 } else { 200 })
+    });
+    let member = Member::open_with(dir.path(), |_| ()).await;
+    let tree = json!({
+        "route": {"receiver": "ops", "group_wait": "0s", "group_interval": "1s", "repeat_interval": "1s"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}],
+    });
+    member.engine.set_routes(tree, false).await.expect("a valid tree");
+    member.engine.define_handler("cpu", handler("tree", "route", json!({}))).await.expect("a valid handler");
+    member.define("cpu", RULE).await;
+
+    write(&member, "host=db1", &[(0, 99)]).await;
+    expect(&[member], ("cpu", "db1", None, "A later delivery is failing"), None).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_timeline_and_the_noise_report_say_that_an_isolated_member_is_not_counted() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let receiver = Server::start(|_| Response::status(200));
+    let member = Member::open(dir.path()).await;
+    let pager = handler("pager", "post", json!({"url": receiver.url()}));
+    member.engine.define_handler("cpu", pager).await.expect("a valid handler");
+    member.define("cpu", RULE).await;
+
+    let notes = |member: &Member| {
+        let now = engine::clock::wall();
+        let order = NoiseOrder::Notifications;
+        let query =
+            NoiseQuery { period: now - NOISE_PERIOD..now + SECOND, now, filter: None, order, limit: 1 };
+        insight::noise(member.engine.catalog().alerting(), &query).notes
+    };
+    write(&member, "host=db1", &[(0, 99)]).await;
+    expect_timeline(&member, "db1", &["fired", "delivered"]).await;
+    assert_eq!(notes(&member), [""; 0]);
+
+    // Another member reports that it has sent the same alert.
+    member.stop().await;
+    change_catalog(dir.path(), |catalog| {
+        let reports = catalog.alerting().reports_after(0);
+        vec![Command::MergeIsolation { member: 2, fork: 0, reports, now: engine::clock::wall() }]
+    });
+
+    let member = Member::open(dir.path()).await;
+    expect_timeline(&member, "db1", &["fired", "delivered", "unknown"]).await;
+    assert_eq!(notes(&member), ["The notifications that isolated members have sent are not counted."]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -208,7 +208,7 @@ impl Engine {
 
         for reports in parts {
             let command = if self.catalog().has_version_5() {
-                Command::MergeIsolation { member, fork, reports }
+                Command::MergeIsolation { member, fork, reports, now: self.host.recovery.clock.wall() }
             } else {
                 Command::MergeReports { member, fork, reports }
             };
