@@ -102,7 +102,7 @@ impl Setup {
 
     fn await_unwritten_input(&self, rule: &str) {
         until(&format!("the unwritten input of {rule}"), || {
-            self.site.kapacitor(&["why", rule]).contains("It reads host:load, which could not be written")
+            self.site.kapacitor(&["why", rule]).contains("reads host:load, which could not be written")
         });
     }
 
@@ -236,10 +236,16 @@ fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
     setup.store.await_evaluations("load", 5);
     assert_eq!(setup.pager.stories()["Busy db1"], "F");
 
-    // Another program still records the series.
+    // The last sample before the outage is no evidence.
     setup.store.set("host:load > 1", &[("db2", 2.0)]);
+    setup.store.await_evaluations("load", 5);
+    assert!(!setup.pager.stories().contains_key("Busy db2"));
+
+    // Another program still records the series.
+    setup.store.set("count(last_over_time(host:load[400ms]))", &[("", 1.0)]);
     setup.pager.expect("Busy db2", "F");
     assert_eq!(setup.pager.stories()["Busy db1"], "F");
+    assert!(setup.site.kapacitor(&["why", "Busy"]).contains("so its alerts do not resolve yet"));
 
     setup.store.fail_writes(None);
     setup.pager.expect("Busy db1", "FR");

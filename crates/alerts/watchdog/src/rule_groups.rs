@@ -83,7 +83,7 @@ fn findings(views: &[GroupView], store_name: impl Fn(&str) -> String, now: Time)
 fn store_finding(store: &str, errors: &[String]) -> Finding {
     let message =
         format!("the store {store} is failing: {} (rule groups affected: {})", errors[0], errors.len());
-    let advice = "check the store and its [[prometheus]] section; until then, the alerts of its rules neither fire nor resolve";
+    let advice = "check the store and its [[prometheus]] section; until then, the alerts of its rules may neither fire nor resolve";
     Finding::new(FindingKind::StoreFailing, &[("store", store)], Level::Critical, &message, advice)
 }
 

@@ -169,9 +169,7 @@ impl Engine {
             return Vec::new();
         }
 
-        let (mut statuses, responses) =
-            tokio::join!(engine.host.rule_groups(&request), engine.membership.call_all(&request));
-        statuses.extend(responses.received.into_iter().flat_map(|(_, statuses)| statuses));
+        let mut statuses = engine.host.gather_rule_groups(&*engine.membership, &request).await;
         running.into_iter().map(|(id, rules)| GroupView { status: statuses.remove(&id), id, rules }).collect()
     }
 }

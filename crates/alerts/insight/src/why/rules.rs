@@ -203,7 +203,7 @@ impl Question<'_> {
             return Some(timed_step(Stage::Input, Some(Stop::Waiting), until, text));
         }
 
-        let UnwrittenInput { metric, latest, .. } = status.unwritten_input.as_ref()?;
+        let UnwrittenInput { metric, latest } = status.unwritten_input.as_ref()?;
         let text = |time: &str| {
             format!(
                 "It reads {metric}, which could not be written at {time}, so its alerts do not resolve yet."

@@ -5,7 +5,7 @@ use super::evidence::Candidate;
 use crate::host::Host;
 use crate::host::queries::GetRuleGroups;
 use crate::membership::Membership;
-use futures::future::{join, join_all};
+use futures::future::join_all;
 use model::{Name, TagSet};
 use pipeline::nodes::rule_group::status::{GroupStatus, RuleStatus};
 use prometheus_rules::RuleKey;
@@ -23,7 +23,12 @@ struct Namesake {
 pub async fn find(host: &Host, membership: &dyn Membership, candidates: &mut [Candidate]) {
     let namesakes = namesakes(host, candidates);
     let groups: BTreeSet<&Name> = namesakes.values().flatten().map(|namesake| &namesake.group).collect();
-    let responses = join_all(groups.into_iter().map(|group| status_of(host, membership, group))).await;
+    let requests: Vec<_> = groups
+        .into_iter()
+        .map(|group| GetRuleGroups { task: Some(group.clone()), with_alerts: true })
+        .collect();
+    let responses =
+        join_all(requests.iter().map(|request| host.gather_rule_groups(membership, request))).await;
     let statuses: BTreeMap<Name, GroupStatus> = responses.into_iter().flatten().collect();
 
     for Candidate { orphan, rule, expiry } in candidates {
@@ -57,14 +62,6 @@ fn namesakes(host: &Host, candidates: &[Candidate]) -> BTreeMap<Name, Vec<Namesa
         }
     }
     found
-}
-
-/// Empty if the group's shard does not respond.
-async fn status_of(host: &Host, membership: &dyn Membership, group: &Name) -> BTreeMap<Name, GroupStatus> {
-    let call = GetRuleGroups { task: Some(group.clone()), with_alerts: true };
-    let (mut statuses, responses) = join(host.rule_groups(&call), membership.call_all(&call)).await;
-    statuses.extend(responses.received.into_iter().flat_map(|(_, statuses)| statuses));
-    statuses
 }
 
 fn lacks(rule: &RuleStatus, tags: &TagSet) -> bool {

@@ -9,7 +9,7 @@ use pipeline::node::Call;
 use pipeline::nodes::rule_group::evaluation::{Culprit, Fault, Part, ResultAlert, RuleResult};
 use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
 use prometheus_rules::templates::{Context, Tab, link};
-use prometheus_rules::{Group, Rule, RuleKey, Rules};
+use prometheus_rules::{Group, Rule, RuleKey, Rules, duration};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -35,10 +35,23 @@ pub(super) struct Evaluation<'a> {
     rules: &'a Rules,
     time: Time,
     /// The recorded metrics that are not being written.
-    unwritten: BTreeMap<&'a str, Culprit>,
+    unwritten: BTreeMap<&'a str, Unwritten>,
     part: Part,
     part_bytes: usize,
     part_started: Instant,
+}
+
+#[derive(Clone, Copy)]
+struct Unwritten {
+    culprit: Culprit,
+    /// Of the group that records the metric.
+    interval: i64,
+}
+
+impl Unwritten {
+    fn fault_of_reader(self, metric: &str) -> Fault {
+        Fault { culprit: self.culprit, why: format!("it reads {metric}, which could not be written") }
+    }
 }
 
 impl<'a> Evaluation<'a> {
@@ -78,7 +91,7 @@ impl<'a> Evaluation<'a> {
                 Ok(target) => self.evaluate(target, key, rule).await,
                 Err(fault) => Err(fault.clone()),
             };
-            let unwritten_input = self.unwritten_input(rule).map(|(name, _)| name.to_owned());
+            let unwritten_input = self.unwritten_inputs(rule).into_keys().next().map(str::to_owned);
             self.add_result(key, started, alerts, unwritten_input);
         }
 
@@ -142,12 +155,14 @@ impl<'a> Evaluation<'a> {
         rule: &'a Rule,
     ) -> Result<Vec<ResultAlert>, Fault> {
         if rule.is_alerting() {
+            self.check_inputs(target, rule).await?;
             return self.alerts(target, rule).await;
         }
 
         let outcome = self.record(target, key, rule).await;
         if let Err(fault) = &outcome {
-            self.unwritten.insert(&rule.record, fault.culprit);
+            self.unwritten
+                .insert(&rule.record, Unwritten { culprit: fault.culprit, interval: target.interval });
         }
         outcome.map(|()| Vec::new())
     }
@@ -159,16 +174,30 @@ impl<'a> Evaluation<'a> {
             |name: &str| self.effects.stores.find(name).is_ok_and(|other| other.name == store.name);
 
         let tasks = (self.effects.home.running_tasks)();
-        let groups = tasks.iter().filter_map(|task| Some(&task.rule_group()?.task));
-        for writer in groups.filter(|other| !other.shadow && is_same_store(&other.store)) {
-            let recorded = writer.group.rules.iter().filter_map(|rule| read.get(rule.record.as_str()));
-            self.unwritten.extend(recorded.map(|name| (*name, Culprit::Store)));
+        let groups = tasks.iter().filter_map(|task| task.rule_group());
+        for writer in groups.filter(|other| !other.task.shadow && is_same_store(&other.task.store)) {
+            let unwritten = Unwritten { culprit: Culprit::Store, interval: writer.interval() };
+            let recorded = writer.task.group.rules.iter().filter_map(|rule| read.get(rule.record.as_str()));
+            self.unwritten.extend(recorded.map(|name| (*name, unwritten)));
         }
     }
 
-    /// A metric that the rule reads, and that could not be written. Its old samples expire, unless another program writes it too.
-    fn unwritten_input<'r>(&self, rule: &'r Rule) -> Option<(&'r str, Culprit)> {
-        words(&rule.expr).find_map(|word| Some((word, *self.unwritten.get(word)?)))
+    /// The metrics that the rule reads, and that could not be written.
+    fn unwritten_inputs<'r>(&self, rule: &'r Rule) -> BTreeMap<&'r str, Unwritten> {
+        words(&rule.expr).filter_map(|word| Some((word, *self.unwritten.get(word)?))).collect()
+    }
+
+    /// Fails if an input is out of date: its last value would persist, and then it would look absent. Another program may
+    /// still record it, so the store decides.
+    async fn check_inputs(&self, target: &Target, rule: &Rule) -> Result<(), Fault> {
+        for (metric, unwritten) in self.unwritten_inputs(rule) {
+            let range = duration::format(unwritten.interval.saturating_mul(2));
+            let recent = format!("count(last_over_time({metric}[{range}]))");
+            if self.query(&target.store, &recent, self.data_time(target)).await?.is_empty() {
+                return Err(unwritten.fault_of_reader(metric));
+            }
+        }
+        Ok(())
     }
 
     async fn query(&self, store: &Store, expr: &str, time: Time) -> Result<Vec<Sample>, Fault> {
@@ -180,8 +209,8 @@ impl<'a> Evaluation<'a> {
             return Err(Fault::of_store("the store has no remote-write-url"));
         }
 
-        if let Some((name, culprit)) = self.unwritten_input(rule) {
-            return Err(Fault { culprit, why: format!("it reads {name}, which could not be written") });
+        if let Some((metric, unwritten)) = self.unwritten_inputs(rule).pop_first() {
+            return Err(unwritten.fault_of_reader(metric));
         }
 
         let samples = self.query(&target.store, &rule.expr, self.data_time(target)).await?;

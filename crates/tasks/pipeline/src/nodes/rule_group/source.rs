@@ -92,6 +92,7 @@ impl Source {
         let rule = status.rules.entry(key).or_default();
         rule.evaluated_at = time;
         rule.duration = duration;
+        self.note_input(rule, time, unwritten_input);
 
         let alerts = match alerts {
             Ok(alerts) => alerts,
@@ -104,7 +105,6 @@ impl Source {
         };
 
         self.note_success(rule, time);
-        self.note_input(rule, time, unwritten_input);
         if rule.ignored_until.is_some() {
             return None;
         }
@@ -137,19 +137,11 @@ impl Source {
         rule.failure = None;
     }
 
-    /// An input counts as unwritten until its recording rule has had time to catch up.
+    /// An input counts as unwritten for one more evaluation, in which the group that records it can catch up.
     fn note_input(&self, rule: &mut RuleStatus, time: Time, unwritten: Option<String>) {
-        let interval = self.rules.interval();
-        rule.unwritten_input.take_if(|input| {
-            let ended_by = input.latest.saturating_add(interval);
-            let catch_up = ended_by.saturating_sub(input.since).min(CATCH_UP_MAX);
-            !(input.latest..ended_by.saturating_add(catch_up)).contains(&time)
-        });
-
-        if let Some(metric) = unwritten {
-            let since = rule.unwritten_input.as_ref().map_or(time, |input| input.since);
-            rule.unwritten_input = Some(UnwrittenInput { metric, since, latest: time });
-        }
+        let recent = time.saturating_sub(self.rules.interval())..time;
+        let earlier = rule.unwritten_input.take().filter(|input| recent.contains(&input.latest));
+        rule.unwritten_input = unwritten.map(|metric| UnwrittenInput { metric, latest: time }).or(earlier);
     }
 
     /// Drops the alerts that have ended, and those of removed rules. Returns the marks that end their groups.
@@ -179,6 +171,9 @@ fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) {
     for alert in rule.alerts.values_mut() {
         if may_resolve || alert.state != AlertState::Firing {
             alert.absent_since.get_or_insert(time);
+        } else {
+            // Its `keep_firing_for` must not run out either.
+            alert.absent_since = None;
         }
     }
 

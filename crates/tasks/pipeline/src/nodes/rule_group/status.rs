@@ -43,8 +43,7 @@ pub struct Failure {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UnwrittenInput {
     pub metric: String,
-    /// The first and the latest evaluation that have found it so.
-    pub since: Time,
+    /// The latest evaluation that has found it so.
     pub latest: Time,
 }
 

@@ -177,7 +177,9 @@ fn alerts_follow_the_results_and_not_the_failures() {
         ("2m", "0s", "AA?AAA", ".....F"),
         ("0s", "0s", "a?..", "F..R"),
         ("0s", "0s", "a?.a.", "F...R"),
-        ("0s", "0s", "a??????...", "F........R"),
+        ("0s", "0s", "a??????..", "F.......R"),
+        ("0s", "0s", "a???.?..", "F......R"),
+        ("0s", "2m", "a.????a", "F......"),
     ] {
         let mut ruler =
             Ruler::new(json!([{"alert": "A", "expr": "up", "for": pending, "keep_firing_for": keep_firing}]));
