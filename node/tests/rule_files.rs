@@ -255,13 +255,14 @@ fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
 fn removing_a_rule_resolves_no_alert_of_its_twin() {
     let setup = Setup::start("", &[]);
     let file = |rules: &str| format!("groups: [{{name: hosts, interval: 200ms, rules: [{rules}]}}]");
-    let second = "{alert: Twin, expr: second, for: 3s}";
     setup.store.set("second", &[("db2", 1.0)]);
-    setup.apply(&file(&format!("{{alert: Twin, expr: first}}, {second}")), &[]);
+    setup.apply(&file("{alert: Twin, expr: first}, {alert: Twin, expr: second}"), &[]);
     setup.pager.expect("Twin db2", "F");
 
-    setup.apply(&file(second), &[]);
+    setup.apply(&file("{alert: Twin, expr: second, for: 1h}"), &[]);
     setup.store.await_evaluations("second", 40);
+    assert_eq!(setup.pager.stories()["Twin db2"], "F");
+
     setup.store.set("second", &[]);
     setup.pager.expect("Twin db2", "FR");
 }
@@ -311,6 +312,27 @@ fn a_moved_rule_fires_throughout_its_new_pending_period() {
     setup.store.await_evaluations("moved", 40);
     let why = setup.site.kapacitor(&["why", "Moved"]);
     assert!(why.contains("pager") && !why.contains("has not got it"), "{why}");
+
+    setup.store.set("moved", &[]);
+    setup.pager.expect("Moved db2", "FR");
+}
+
+#[test]
+fn a_rule_that_moves_again_during_its_new_pending_period_keeps_firing() {
+    let setup = Setup::start("", &[]);
+    let move_to = |group: &str| {
+        let rule = "{alert: Moved, expr: moved, for: 4s}";
+        setup.apply(&format!("groups: [{{name: {group}, interval: 500ms, rules: [{rule}]}}]"), &[]);
+    };
+    setup.store.set("moved", &[("db2", 1.0)]);
+    move_to("a");
+    setup.pager.expect("Moved db2", "F");
+
+    for group in ["b", "c", "d", "e"] {
+        move_to(group);
+        setup.store.await_evaluations("moved", 6);
+    }
+    assert_eq!(setup.pager.stories()["Moved db2"], "F");
 
     setup.store.set("moved", &[]);
     setup.pager.expect("Moved db2", "FR");

@@ -169,7 +169,7 @@ impl Engine {
             return Vec::new();
         }
 
-        let mut statuses = engine.host.gather_rule_groups(&*engine.membership, &request).await;
+        let mut statuses = member::rule_groups::gather(&engine.host, &*engine.membership, &request).await;
         running.into_iter().map(|(id, rules)| GroupView { status: statuses.remove(&id), id, rules }).collect()
     }
 }

@@ -37,6 +37,7 @@ mod replica;
 pub mod replicated;
 mod reports;
 pub mod router;
+pub mod rule_groups;
 pub mod samples;
 pub mod shard_count;
 pub mod standalone;

@@ -164,7 +164,7 @@ impl Timers {
         let now = Instant::now();
         let before = std::mem::take(&mut self.since);
         candidates.retain(|candidate| {
-            let Candidate { orphan, expiry, .. } = candidate;
+            let Candidate { orphan, expiry, rule } = candidate;
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);
             if expiry.is_some() && !all_responded {
@@ -172,14 +172,15 @@ impl Timers {
                 return false;
             }
 
-            let since = before.get(&key).copied().unwrap_or(now);
+            let awaits_successor = rule.as_ref().is_some_and(|rule| rule.awaits_successor);
+            let since = before.get(&key).copied().filter(|_| !awaits_successor).unwrap_or(now);
             self.since.insert(key, since);
 
             let due = self.delays.of(candidate, grace).and_then(|wait| since.checked_add(wait));
 
-            // Each result of a successor can shorten the wait.
+            // Each result of a successor can start or restart the wait.
             let next_result =
-                candidate.rule.as_ref().and_then(|_| now.checked_add(self.delays.interval(&orphan.key.task)));
+                rule.as_ref().and_then(|_| now.checked_add(self.delays.interval(&orphan.key.task)));
             self.next = self.next.into_iter().chain(due).chain(next_result).min();
             due.is_some_and(|due| due <= now)
         });

@@ -3,7 +3,6 @@
 use super::Host;
 use crate::calls::{Call, Envelope};
 use crate::gather_calls;
-use crate::membership::Membership;
 use crate::samples::{Measurement, Place};
 use crate::targets::GetTargets;
 use crate::task_stats::{Ingress, TaskStats};
@@ -146,17 +145,6 @@ impl Host {
             selected.map(|(task, status)| (task.clone(), copy(status))).collect::<Vec<_>>()
         };
         self.read_shards(RULE_GROUPS_TIMEOUT, read).await.into_iter().flat_map(|(_, groups)| groups).collect()
-    }
-
-    /// The same from the shards of all members. A group whose shard does not respond is left out.
-    pub async fn gather_rule_groups(
-        &self,
-        membership: &dyn Membership,
-        request: &GetRuleGroups,
-    ) -> BTreeMap<Name, GroupStatus> {
-        let (mut statuses, responses) = tokio::join!(self.rule_groups(request), membership.call_all(request));
-        statuses.extend(responses.received.into_iter().flat_map(|(_, statuses)| statuses));
-        statuses
     }
 
     /// The result of `read` for each local shard, with the shard's number. A worker that is busy for longer than `limit`

@@ -1,4 +1,4 @@
-//! How long an orphan waits before it ends: a grace period, plus the time in which a successor could fire.
+//! How long an orphan waits before it ends: a grace period, plus the time in which a script could fire again.
 
 use super::evidence::Candidate;
 use catalog::Catalog;
@@ -37,9 +37,8 @@ impl Delays {
 
     /// `None` if it never ends, because a `grace` of zero keeps the alerts of scripts.
     pub fn of(&self, candidate: &Candidate, grace: Duration) -> Option<Duration> {
-        if let Some(rule) = &candidate.rule {
-            let grace = self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS);
-            return Some(grace.saturating_add(rule.time_to_fire));
+        if candidate.rule.is_some() {
+            return Some(self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS));
         }
 
         let time_to_fire = match &candidate.expiry {

@@ -35,8 +35,8 @@ pub struct RuleAlert {
     /// Of the rule.
     pub name: Name,
     pub tags: TagSet,
-    /// How long another rule may need to continue it. See [`super::successors`].
-    pub time_to_fire: Duration,
+    /// Its grace period has not begun. See [`super::successors`].
+    pub awaits_successor: bool,
 }
 
 pub struct Expiry {
@@ -130,7 +130,7 @@ impl<'a> Evidence<'a> {
                 let rule = alert.source.is_rule().then(|| RuleAlert {
                     name: alert.source.measurement.clone(),
                     tags: alert.tags.clone(),
-                    time_to_fire: Duration::ZERO,
+                    awaits_successor: false,
                 });
                 let expired = if rule.is_some() { "its rule no longer yields it" } else { GROUP_EXPIRED };
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| expired)) {

@@ -5,43 +5,31 @@ use super::evidence::Candidate;
 use crate::host::Host;
 use crate::host::queries::GetRuleGroups;
 use crate::membership::Membership;
+use crate::rule_groups;
 use futures::future::join_all;
 use model::{Name, TagSet};
-use pipeline::nodes::rule_group::status::{GroupStatus, RuleStatus};
+use pipeline::nodes::rule_group::status::{AlertState, GroupStatus, RuleStatus};
 use prometheus_rules::RuleKey;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 /// A running rule with the name of a candidate's rule.
 struct Namesake {
     group: Name,
     key: RuleKey,
-    time_to_fire: Duration,
 }
 
-/// Gives each alert of a rule the time in which a successor could fire.
+/// Marks the alerts of rules that another rule may be about to continue.
 pub async fn find(host: &Host, membership: &dyn Membership, candidates: &mut [Candidate]) {
     let namesakes = namesakes(host, candidates);
     let groups: BTreeSet<&Name> = namesakes.values().flatten().map(|namesake| &namesake.group).collect();
-    let requests: Vec<_> = groups
-        .into_iter()
-        .map(|group| GetRuleGroups { task: Some(group.clone()), with_alerts: true })
-        .collect();
-    let responses =
-        join_all(requests.iter().map(|request| host.gather_rule_groups(membership, request))).await;
-    let statuses: BTreeMap<Name, GroupStatus> = responses.into_iter().flatten().collect();
+    let statuses = statuses(host, membership, groups).await;
 
-    for Candidate { orphan, rule, expiry } in candidates {
-        let Some(alert) = rule else { continue };
-        let may_continue = |Namesake { group, key, .. }: &&Namesake| {
-            // With an expiry, a result of its own group has already lacked the alert.
-            let has_expired_there = expiry.is_some() && *group == orphan.key.task;
+    for alert in candidates.iter_mut().filter_map(|candidate| candidate.rule.as_mut()) {
+        let may_continue = |Namesake { group, key }: &Namesake| {
             let status = statuses.get(group).and_then(|status| status.rules.get(key));
-            !has_expired_there && !status.is_some_and(|status| lacks(status, &alert.tags))
+            status.is_none_or(|status| may_be_pending(status, &alert.tags))
         };
-
-        let successors = namesakes.get(&alert.name).into_iter().flatten().filter(may_continue);
-        alert.time_to_fire = successors.map(|successor| successor.time_to_fire).max().unwrap_or_default();
+        alert.awaits_successor = namesakes.get(&alert.name).into_iter().flatten().any(may_continue);
     }
 }
 
@@ -55,15 +43,26 @@ fn namesakes(host: &Host, candidates: &[Candidate]) -> BTreeMap<Name, Vec<Namesa
     for (group, (_, task)) in &tasks {
         let Some(rules) = task.rule_group() else { continue };
         for (key, rule) in rules.iter().filter(|(_, rule)| rule.is_alerting()) {
-            let Some(namesakes) = found.get_mut(rule.name()) else { continue };
-            let nanos = rule.pending_period().saturating_add(rules.interval());
-            let time_to_fire = Duration::from_nanos(nanos.unsigned_abs());
-            namesakes.push(Namesake { group: group.clone(), key, time_to_fire });
+            if let Some(namesakes) = found.get_mut(rule.name()) {
+                namesakes.push(Namesake { group: group.clone(), key });
+            }
         }
     }
     found
 }
 
-fn lacks(rule: &RuleStatus, tags: &TagSet) -> bool {
-    rule.is_current() && !rule.alerts.contains_key(tags)
+async fn statuses(
+    host: &Host,
+    membership: &dyn Membership,
+    groups: BTreeSet<&Name>,
+) -> BTreeMap<Name, GroupStatus> {
+    let request = |group: &Name| GetRuleGroups { task: Some(group.clone()), with_alerts: true };
+    let requests: Vec<_> = groups.into_iter().map(request).collect();
+    let responses =
+        join_all(requests.iter().map(|request| rule_groups::gather(host, membership, request))).await;
+    responses.into_iter().flatten().collect()
+}
+
+fn may_be_pending(rule: &RuleStatus, tags: &TagSet) -> bool {
+    !rule.is_current() || rule.alerts.get(tags).is_some_and(|alert| alert.state != AlertState::Firing)
 }
