@@ -155,8 +155,7 @@ impl Story {
 
             let client = self.clients.lock().iter().find(|client| client.id != removed).cloned();
             let client = client.ok_or("no other member is left")?;
-            let request = client.ask(move |engine| async move { engine.remove_member(name(removed)).await });
-            last = tokio::time::timeout(POLL_INTERVAL * 10, request).await.ok();
+            last = tokio::time::timeout(POLL_INTERVAL * 10, client.remove_member(removed)).await.ok();
             tokio::time::sleep(POLL_INTERVAL).await;
             self.end_removed().await;
         }

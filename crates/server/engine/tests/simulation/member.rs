@@ -7,6 +7,7 @@ use cluster::gossip::About;
 use cluster::raft::Timing;
 use engine::{ClusterOptions, Engine, IsolationOptions, Options};
 use futures::FutureExt;
+use status::ClusterError;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
@@ -100,6 +101,19 @@ impl Client {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => None,
         }
+    }
+
+    /// Removes a member once no shard needs its vote for a quorum. The command itself only warns of that, and the manual
+    /// tells the operator to check first.
+    pub async fn remove_member(&self, id: MemberId) -> Option<Result<(), ClusterError>> {
+        self.ask(move |engine| async move {
+            let needs_vote = |voters: &[MemberId]| voters.len() < 3 && voters.contains(&id);
+            while engine.catalog().places().any(|(_, place)| needs_vote(&place.voters)) {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            engine.remove_member(name(id)).await
+        })
+        .await
     }
 
     /// Reads from the member without waiting for its threads, which may be stalled.

@@ -464,15 +464,13 @@ impl Story {
         self.removed = Some(removed);
 
         let log = self.log.clone();
-        let removed = name(removed);
         Fault::Removal.count();
         Fault::RemovalAfterIsolation.count_after_isolation();
-        log.note(format!("{} is to remove {removed}", name(client.id)));
+        log.note(format!("{} is to remove {}", name(client.id), name(removed)));
 
         self.orders.spawn(async move {
-            let name = removed.clone();
-            let done = client.ask(|engine| async move { engine.remove_member(name).await }).await;
-            log.note(format!("the removal of {removed} ends with {done:?}"));
+            let done = client.remove_member(removed).await;
+            log.note(format!("the removal of {} ends with {done:?}", name(removed)));
         });
         Ok(())
     }
