@@ -96,6 +96,11 @@ impl Engine {
 
     /// `lost` is the time since quorum was lost.
     async fn isolate_when_ready(&self, settings: &IsolationOptions, lost: Duration) -> Result<(), Failure> {
+        // A new member that has not applied its own admission may lack tasks, and would drop their points.
+        if self.catalog().member(self.host.replicated.me).is_none() && !*self.force_standalone.borrow() {
+            return Ok(());
+        }
+
         // After a restart, open the shard replicas first, or their tasks would start from scratch.
         if lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() {
             return Ok(());
