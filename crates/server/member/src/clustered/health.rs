@@ -29,6 +29,8 @@ const HUNG_AFTER: Duration = Duration::from_secs(7);
 pub(super) struct Observations {
     /// The reports of this member, and of the peers that responded to their last probe.
     reports: BTreeMap<MemberId, Report>,
+    /// When each of those reports was requested.
+    requested: BTreeMap<MemberId, Instant>,
     /// When a leader last accepted points for each shard.
     accepted: BTreeMap<u32, Instant>,
     /// For the control group and each led shard, if it has unapplied entries: its applied index, and since when it has had that.
@@ -36,6 +38,15 @@ pub(super) struct Observations {
     lost: BTreeSet<u32>,
     /// This member has had all its replicas, up to date, since it started.
     was_complete: bool,
+}
+
+impl Observations {
+    /// Each member with a shard of which it has an empty replica. An old report, as after a stall of this member, is no evidence.
+    fn empty_replicas(&self, now: Instant) -> BTreeSet<(MemberId, u32)> {
+        let is_recent = |id| self.requested.get(id).is_some_and(|at| now < *at + AVAILABLE_FOR);
+        let recent = self.reports.iter().filter(|(id, _)| is_recent(id));
+        recent.flat_map(|(id, report)| report.empty.iter().map(|shard| (*id, *shard))).collect()
+    }
 }
 
 /// Whether a majority of `voters` passes `test`.
@@ -138,15 +149,17 @@ impl Member {
     }
 
     /// `None` means that the member did not respond.
-    pub(super) fn record_report(&self, id: MemberId, report: Option<Report>) {
+    pub(super) fn record_report(&self, id: MemberId, requested: Instant, report: Option<Report>) {
         let mut observations = self.observations.lock();
         let Some(report) = report else {
             observations.reports.remove(&id);
+            observations.requested.remove(&id);
             return;
         };
 
         observations.accepted.extend(report.accepting.iter().map(|shard| (*shard, Instant::now())));
         observations.reports.insert(id, report);
+        observations.requested.insert(id, requested);
     }
 
     /// False if the member is stalled, or has reported that it should not lead.
@@ -173,14 +186,13 @@ impl Member {
 
     /// Records this member's own report, and updates the conclusions that are cached.
     pub(super) fn assess(&self) {
-        self.record_report(self.me(), Some(self.report()));
+        self.record_report(self.me(), Instant::now(), Some(self.report()));
         let unavailable = self.unavailable_shards();
-        let reports = self.observations.lock().reports.clone();
+        let empty = self.observations.lock().empty_replicas(Instant::now());
         let lost = {
             let catalog = self.catalog();
             let is_lost = |shard: &u32| {
-                let is_empty = |id| reports.get(&id).is_some_and(|report| report.empty.contains(shard));
-                let can_vote = |id| catalog.member(id).is_some() && !is_empty(id);
+                let can_vote = |id| catalog.member(id).is_some() && !empty.contains(&(id, *shard));
                 let voters = catalog.place(*shard).map(|place| &place.voters);
                 voters.is_some_and(|voters| !voters.is_empty() && !has_majority(voters, can_vote))
             };
@@ -415,5 +427,23 @@ impl Member {
             format!("{name} relays between {}", list(&[status.name(from), status.name(to)], "and"))
         }));
         reasons
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_from_before_a_stall_shows_no_empty_replica() {
+        let start = Instant::now();
+        let observations = Observations {
+            reports: [(2, Report { empty: vec![7], ..Report::default() })].into(),
+            requested: [(2, start)].into(),
+            ..Observations::default()
+        };
+
+        assert_eq!(observations.empty_replicas(start + PROBE_INTERVAL), [(2, 7)].into());
+        assert_eq!(observations.empty_replicas(start + Duration::from_secs(6)), [].into());
     }
 }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::{AbortHandle, JoinSet};
 
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(500);
@@ -80,7 +80,7 @@ pub async fn probe_all(member: Arc<Member>) {
         for (id, probe) in probes.extract_if(.., |id, _| !peers.contains(id)) {
             probe.abort();
             member.carrier.set_route(id, None);
-            member.record_report(id, None);
+            member.record_report(id, Instant::now(), None);
         }
 
         while tasks.try_join_next().is_some() {}
@@ -142,10 +142,12 @@ impl Member {
 
     /// Returns false if the peer did not respond at all.
     async fn fetch_report(&self, id: MemberId) -> bool {
+        let requested = Instant::now();
         let request = encode_request(&GetReport);
         let response = self.carrier.call(id, GetReport::ENVELOPE.topic(), request, PROBE_TIMEOUT).await;
         self.record_report(
             id,
+            requested,
             response.as_ref().ok().and_then(|bytes| decode_response::<GetReport>(bytes).ok()),
         );
         !response.is_err_and(|error| error.is_silence())
