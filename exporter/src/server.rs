@@ -13,6 +13,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use socket2::SockRef;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -23,6 +24,9 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 const CONNECTIONS_MAX: usize = 256;
+
+/// Connections that may wait to be accepted. With the default of 128, a burst delays other clients by a second or more.
+const BACKLOG: i32 = 1024;
 
 /// Timeout for the request headers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -60,7 +64,8 @@ pub async fn bind(address: &str) -> Result<TcpListener, String> {
         _ => TcpListener::bind(address).await,
     };
 
-    bound.map_err(|error| {
+    let listening = bound.and_then(|listener| SockRef::from(&listener).listen(BACKLOG).map(|()| listener));
+    listening.map_err(|error| {
         format!("cannot listen on {address}: {error}; set LISTEN_ADDRESS to :PORT or HOST:PORT")
     })
 }
