@@ -214,6 +214,11 @@ pub enum Timeliness {
     Overtaken,
 }
 
+impl Timeliness {
+    /// A timestamp that is further ahead of its entry's clock is wrong, and overtakes nothing.
+    pub const AHEAD_MAX: Time = 60_000_000_000;
+}
+
 /// What the order of a stream's timestamps means to a node.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TimeOrder {

@@ -5,6 +5,7 @@
 //! entry, and a reader that only wants the points need not know them. They need cluster version 5.
 
 use model::{Entry, NamedWrite, SourceRun, Time};
+use pipeline::node::Timeliness;
 use std::ops::Range;
 
 /// The name of the mark that every backfilled write has. Its range of lines is empty, and starts at the number of its [`Source`].
@@ -18,9 +19,6 @@ const RANGES_MAX: usize = 1 << 14;
 
 /// Each range of overtaken lines has one of these names. A repeated name would denote a retry.
 const OVERTAKEN: Range<u64> = BACKFILLED + 1..BACKFILLED + 1 + RANGES_MAX as u64;
-
-/// A timestamp that is further ahead of its entry's clock is wrong, and overtakes nothing.
-const AHEAD_MAX: Time = 60_000_000_000;
 
 /// Identifies the member that has backfilled a write.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -121,7 +119,7 @@ impl NewestTimes {
     /// Takes a logged write into account.
     pub fn note(&mut self, entry: &Entry) {
         let source = Source::of_entry(entry);
-        let latest = entry.clock.saturating_add(AHEAD_MAX);
+        let latest = entry.clock.saturating_add(Timeliness::AHEAD_MAX);
         for run in &entry.runs {
             for (&series, &time) in run.series.iter().zip(&run.times) {
                 if time <= latest {
@@ -204,7 +202,7 @@ pub(crate) mod tests {
     #[test]
     fn only_a_strictly_newer_and_plausible_point_of_the_same_series_overtakes() {
         let mut newest = NewestTimes::default();
-        log(&mut newest, None, &[(0, 10), (1, AHEAD_MAX + 1)]);
+        log(&mut newest, None, &[(0, 10), (1, Timeliness::AHEAD_MAX + 1)]);
         assert!(log(&mut newest, None, &[(0, 1)]).is_empty());
 
         let points = [(0, 2), (0, 3), (1, 4), (2, 5), (0, 9), (0, 10), (0, 11)];

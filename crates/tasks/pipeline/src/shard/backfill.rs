@@ -131,6 +131,23 @@ mod tests {
     }
 
     #[test]
+    fn a_backfilled_point_from_before_the_last_event_changes_no_level() {
+        let alert = r#"|alert().id('{{ index .Tags "host" }}').message('{{ .Level }}').crit(lambda: "v" > 4).topic('t')"#;
+        let (once, twice) = (["CRITICAL", "OK"], ["CRITICAL", "OK", "CRITICAL", "OK"]);
+        let cases: [(&str, &str, Timeliness, i64, &[&str]); 4] = [
+            ("a backfilled point", ".groupBy('host')", Backfilled, 10, &once),
+            ("a live point", ".groupBy('host')", Live, 10, &twice),
+            ("an event in the future", ".groupBy('host')", Backfilled, 3600, &twice),
+            ("a group with several IDs", "", Backfilled, 10, &twice),
+        ];
+
+        for (what, grouping, timeliness, recovered_at, expected) in cases {
+            let points = [(Live, 1, 5.0), (Live, recovered_at, 1.0), (timeliness, 5, 5.0), (Live, 11, 1.0)];
+            assert_eq!(run(&format!("|from(){grouping}{alert}"), &points), expected, "{what}");
+        }
+    }
+
+    #[test]
     fn overtaken_points_count_in_sums_but_change_no_state_that_follows_time() {
         let points = [(Live, 10, 5.0), (Overtaken, 5, 1.0), (Backfilled, 11, 7.0)];
         let cases: [(&str, &[&str]); 8] = [

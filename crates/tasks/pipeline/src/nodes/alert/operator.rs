@@ -1,5 +1,6 @@
 //! The operator of an alert. It updates the level of a group with each point or batch, and makes the events.
 
+mod backfill;
 mod events;
 mod expiry;
 mod latest;
@@ -26,7 +27,7 @@ use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::EndpointRow;
 use crate::lookback::Lookback;
-use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
+use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node, Timeliness};
 use crate::observed::Gap;
 use crate::reshard::Targets;
 use crate::restored::{PublishedEvent, PublishedEvents, Resets};
@@ -323,6 +324,10 @@ impl Operator {
         let columns = self.watched_columns(cx, states, &run.rows);
 
         for (row, &group) in run.groups.iter().enumerate() {
+            if cx.timeliness != Timeliness::Live && self.precedes_last_event(cx, states, &run, row) {
+                continue;
+            }
+
             let key = || series_key(run.rows.name(row), run.rows.tags.get(row, cx.series));
             if !self.accepts(cx, states, group, key, run.rows.times[row]) {
                 late += 1;
