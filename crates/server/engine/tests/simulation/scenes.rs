@@ -10,7 +10,9 @@ use super::writers::write;
 use catalog::{Command, ShardPlace};
 use cluster::carrier::kind;
 use cluster::{MemberId, Topic};
+use engine::Engine;
 use engine::status::{ClusterStatus, Role};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::Sync;
 use test_cluster::net::Net;
@@ -429,6 +431,38 @@ fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
             client.until_isolated().await;
             assert_eq!(client.ask(|engine| async move { engine.catalog().tasks().count() }).await, Some(3));
         }
+        story.close().await;
+    });
+}
+
+/// It has none of the tasks, so it would acknowledge their points and drop them.
+#[test]
+fn a_new_member_that_lacks_its_own_admission_is_not_isolated() {
+    super::scene(async || {
+        let after = Duration::from_millis(300);
+        let mut story = open_with(3, Sync::Always, Some(after)).await;
+
+        // The control log then takes more than one message.
+        for number in 0..300 {
+            let put = |engine: Arc<Engine>| async move {
+                engine.put_silence(silence(&format!("h{number}")), None).await.map(drop)
+            };
+            story.change(put).await.unwrap();
+        }
+        story.define_tasks().await.unwrap();
+
+        story.cluster.net.set_latency(Duration::from_millis(100));
+        story.join().await.unwrap();
+        let newcomer = story.members[3].client().expect("it runs");
+        until_async("the cluster's id", async || cluster_id(&newcomer).await).await;
+        story.cut_off(4);
+        assert_eq!(newcomer.peek(|engine| engine.catalog().tasks().count()), Some(0));
+
+        until_async("the loss of quorum", async || {
+            newcomer.peek(|engine| engine.membership.lost()).flatten() > Some(after + WATCH_TIME * 4)
+        })
+        .await;
+        assert!(!newcomer.is_isolated().await);
         story.close().await;
     });
 }
