@@ -52,6 +52,8 @@ pub struct Judge {
     isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
+    /// The routed alerts that the cluster has sent, and that some member still has as firing and undelivered.
+    pending_elsewhere: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
     pub rejoins: Rejoins,
@@ -74,6 +76,7 @@ impl Judge {
             has_full_view: false,
             isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
+            pending_elsewhere: BTreeSet::new(),
             queues: BTreeMap::new(),
             rejoins: Rejoins::default(),
             status: 200,
@@ -144,6 +147,10 @@ impl Judge {
 
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
+
+        let is_pending_in = |view: &View, id: &AlertId| view.alerts[id].0 > 0 && !view.logged.contains(id);
+        self.pending_elsewhere.retain(|id| views.iter().any(|view| is_pending_in(view, id)));
+
         views.retain(|view| view.is_delivering || !view.is_isolated);
 
         self.replicating.retain(|id, (first, observed)| {
@@ -179,6 +186,7 @@ impl Judge {
         let excuses = self.excuses(endpoint, &got, is_provisional);
         for (id, _) in got.firing.iter().filter(|_| is_routed) {
             self.unlogged.insert(*id, failures());
+            self.pending_elsewhere.extend((!is_provisional).then_some(*id));
         }
 
         let model = self.model();
@@ -216,8 +224,13 @@ impl Judge {
     ) -> Vec<(Property, Excuse)> {
         let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
         let is_from_full_view = is_provisional && self.has_full_view;
+        let mut recovered = got.firing.iter().filter(|(id, _)| self.model.alerts[id].level == 0);
+        let was_pending = self.model.endpoints[endpoint].is_routed
+            && recovered.all(|(id, _)| self.pending_elsewhere.contains(id));
+
         let excuses = [
             (is_from_full_view && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
+            (is_from_full_view && was_pending, Property::FalsePage, Excuse::OutOfOrder),
             (
                 self.repeats_under_another_name(endpoint, &got.key),
                 Property::Duplicate,
