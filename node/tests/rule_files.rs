@@ -252,14 +252,41 @@ fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
 }
 
 #[test]
-fn removing_a_rule_resolves_no_alert_of_its_twin() {
+fn a_series_that_cannot_be_written_is_not_reported_as_absent() {
+    let setup = Setup::start("", &[]);
+    let recording = "      - {record: 'host:load', expr: load}\n";
+    let reader = "  - {name: reader, interval: 200ms, rules: [{alert: Gone, expr: 'absent(host:load)'}]}\n";
+    setup.store.set("load", &[("db1", 2.0)]);
+    setup.store.fail_writes(Some(500));
+    setup.apply(&format!("{HOSTS}{recording}{reader}"), &[]);
+    setup.store.await_evaluations("load", 1);
+
+    setup.store.set("absent(host:load)", &[("db1", 1.0)]);
+    setup.store.await_evaluations("absent(host:load)", 5);
+    assert_eq!(setup.get("/api/v1/alerts")["data"]["alerts"], json!([]));
+
+    setup.store.fail_writes(None);
+    setup.pager.expect("Gone db1", "F");
+}
+
+#[test]
+fn removing_a_rule_resolves_no_alert_of_a_twin_that_stays_pending() {
+    remove_a_twin("1h");
+}
+
+#[test]
+fn removing_a_rule_resolves_no_alert_of_a_twin_that_fires_again() {
+    remove_a_twin("3s");
+}
+
+fn remove_a_twin(pending: &str) {
     let setup = Setup::start("", &[]);
     let file = |rules: &str| format!("groups: [{{name: hosts, interval: 200ms, rules: [{rules}]}}]");
     setup.store.set("second", &[("db2", 1.0)]);
     setup.apply(&file("{alert: Twin, expr: first}, {alert: Twin, expr: second}"), &[]);
     setup.pager.expect("Twin db2", "F");
 
-    setup.apply(&file("{alert: Twin, expr: second, for: 1h}"), &[]);
+    setup.apply(&file(&format!("{{alert: Twin, expr: second, for: {pending}}}")), &[]);
     setup.store.await_evaluations("second", 40);
     assert_eq!(setup.pager.stories()["Twin db2"], "F");
 
@@ -351,6 +378,68 @@ fn a_moved_rule_resolves_during_its_new_pending_period() {
 
     setup.store.set("disk_used > 90", &[]);
     setup.pager.expect("DiskFull db1", "FR");
+}
+
+/// Moves a firing rule out of a group that remains, so that it is pending again. `keys` are its new ones.
+fn move_firing_rule(interval: &str, keys: &str) -> Setup {
+    let setup = Setup::start("", &[]);
+    let group = |name: &str, rule: &str| format!("{{name: {name}, interval: {interval}, rules: [{rule}]}}");
+    setup.store.set("moved", &[("db2", 1.0)]);
+    setup.apply(&format!("groups: [{}]", group("a", "{alert: Moved, expr: moved}")), &[]);
+    setup.pager.expect("Moved db2", "F");
+
+    let old = group("a", "{alert: Other, expr: other}");
+    let new = group("b", &format!("{{alert: Moved, expr: moved, for: 1h, {keys}}}"));
+    setup.apply(&format!("groups: [{old}, {new}]"), &[]);
+    setup
+}
+
+#[test]
+fn a_moved_rule_resolves_although_its_condition_returns_within_the_grace_period() {
+    let setup = move_firing_rule("1s", "");
+    until("the recovery", || {
+        for series in [&[("db2", 1.0)][..], &[]] {
+            setup.store.set("moved", series);
+            setup.store.await_evaluations("moved", 2);
+        }
+        setup.pager.stories()["Moved db2"] == "FR"
+    });
+}
+
+#[test]
+fn a_moved_rule_observes_keep_firing_for() {
+    let setup = move_firing_rule("200ms", "keep_firing_for: 1h");
+    setup.store.await_evaluations("moved", 25);
+    setup.store.set("moved", &[]);
+    setup.store.await_evaluations("moved", 25);
+    assert_eq!(setup.pager.stories()["Moved db2"], "F");
+}
+
+#[test]
+fn a_removed_rule_resolves_although_one_with_its_name_and_other_labels_fails() {
+    let setup = Setup::start("", &[]);
+    let rule = "{alert: DiskFull, expr: many, labels: {severity: page}}";
+    let broken = format!("  - {{name: broken, interval: 200ms, limit: 1, rules: [{rule}]}}\n");
+    setup.store.set("many", &[("a", 1.0), ("b", 1.0)]);
+    setup.apply(&format!("{HOSTS}{broken}"), &[]);
+    setup.fire_db1();
+    setup.pager.expect("DiskFull db1", "F");
+
+    setup.apply(&format!("{}{broken}", HOSTS.replace("DiskFull", "Other")), &[]);
+    setup.pager.expect("DiskFull db1", "FR");
+}
+
+#[test]
+fn a_rule_that_moves_while_the_store_is_down_keeps_firing() {
+    let setup = Setup::start("", &[]);
+    setup.fire_db1();
+    setup.pager.expect("DiskFull db1", "F");
+
+    setup.store.fail_queries(Some(503));
+    let moved = HOSTS.replace("groups:", "").replace("name: hosts", "name: disks");
+    setup.apply(&format!("{}{moved}", HOSTS.replace("DiskFull", "Other").replace("disk_used", "other")), &[]);
+    setup.store.await_evaluations("disk_used > 90", 25);
+    assert_eq!(setup.pager.stories()["DiskFull db1"], "F");
 }
 
 #[test]

@@ -173,6 +173,14 @@ impl Group {
         self.labels.iter().chain(&rule.labels).map(|(name, value)| (&**name, &**value)).collect()
     }
 
+    /// The labels that every alert of a rule has.
+    pub fn constant_labels<'a>(&'a self, rule: &'a Rule) -> BTreeMap<&'a str, &'a str> {
+        let mut labels = self.labels_of(rule);
+        labels.insert("alertname", &rule.alert);
+        labels.retain(|_, value| !value.is_empty() && templates::is_plain(value));
+        labels
+    }
+
     /// The key of each rule.
     pub fn keys(&self) -> Vec<RuleKey> {
         let mut counts: BTreeMap<u64, u32> = BTreeMap::new();

@@ -60,9 +60,14 @@ enum Text<'a> {
     Invalid(String),
 }
 
+/// Whether a text expands to itself.
+pub(crate) fn is_plain(text: &str) -> bool {
+    !text.contains("{{")
+}
+
 impl Text<'_> {
     fn parse<'a>(text: &'a str, alert: &str) -> Text<'a> {
-        if !text.contains("{{") {
+        if is_plain(text) {
             return Text::Plain(text);
         }
 

@@ -14,11 +14,12 @@ use alerting::Orphan;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
 use delays::Delays;
-use evidence::{Candidate, Evidence, Findings};
+use evidence::{Candidate, Evidence, Findings, Succession};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use successors::Successors;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -44,7 +45,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
         if may_act(&host) {
             if let Some(mut candidates) = timers.search(&host) {
                 let all_responded = expiry::remove_live(&host, &*membership, &mut candidates).await;
-                successors::find(&host, &*membership, &mut candidates).await;
+                timers.successors.follow(&host, &*membership, &mut candidates).await;
                 let due = timers.due(candidates, all_responded, host.options.orphan_grace);
                 propose(&host, &*membership, &timers.definitions, &due).await;
             }
@@ -123,6 +124,7 @@ struct Timers {
     /// When each revision of an alert was first found without a source, for each delay that its reasons need.
     since: BTreeMap<(AlertKey, u64, Duration), Instant>,
     delays: Delays,
+    successors: Successors,
     /// The converted summaries that have had a source since the upgrade. The others are only listed.
     converted: BTreeSet<AlertKey>,
     /// When to search again for the last events of replaced runs, which follow the edit.
@@ -153,7 +155,7 @@ impl Timers {
         let Findings { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
 
-        if has_detached_copies || !ttls.is_empty() || self.delays.has_rule_groups() {
+        if has_detached_copies || !ttls.is_empty() || self.delays.shortest_interval().is_some() {
             self.next = self.next.or(now.checked_add(period));
         }
         Some(candidates)
@@ -163,6 +165,7 @@ impl Timers {
     fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
         let now = Instant::now();
         let before = std::mem::take(&mut self.since);
+        let next_result = self.delays.shortest_interval().and_then(|interval| now.checked_add(interval));
         candidates.retain(|candidate| {
             let Candidate { orphan, expiry, rule } = candidate;
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
@@ -172,15 +175,14 @@ impl Timers {
                 return false;
             }
 
-            let awaits_successor = rule.as_ref().is_some_and(|rule| rule.awaits_successor);
+            let awaits_successor = rule.as_ref().is_some_and(|rule| rule.succession == Succession::Awaited);
             let since = before.get(&key).copied().filter(|_| !awaits_successor).unwrap_or(now);
             self.since.insert(key, since);
 
             let due = self.delays.of(candidate, grace).and_then(|wait| since.checked_add(wait));
 
             // Each result of a successor can start or restart the wait.
-            let next_result =
-                rule.as_ref().and_then(|_| now.checked_add(self.delays.interval(&orphan.key.task)));
+            let next_result = next_result.filter(|_| rule.is_some());
             self.next = self.next.into_iter().chain(due).chain(next_result).min();
             due.is_some_and(|due| due <= now)
         });

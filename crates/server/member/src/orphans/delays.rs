@@ -1,6 +1,6 @@
 //! How long an orphan waits before it ends: a grace period, plus the time in which a script could fire again.
 
-use super::evidence::Candidate;
+use super::evidence::{Candidate, Succession};
 use catalog::Catalog;
 use model::Name;
 use pipeline::Task;
@@ -37,8 +37,11 @@ impl Delays {
 
     /// `None` if it never ends, because a `grace` of zero keeps the alerts of scripts.
     pub fn of(&self, candidate: &Candidate, grace: Duration) -> Option<Duration> {
-        if candidate.rule.is_some() {
-            return Some(self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS));
+        if let Some(rule) = &candidate.rule {
+            return Some(match rule.succession {
+                Succession::Recovered(keep_firing_for) => keep_firing_for,
+                _ => self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS),
+            });
         }
 
         let time_to_fire = match &candidate.expiry {
@@ -49,12 +52,13 @@ impl Delays {
         (!grace.is_zero()).then(|| grace.saturating_add(time_to_fire))
     }
 
-    pub fn interval(&self, group: &Name) -> Duration {
+    fn interval(&self, group: &Name) -> Duration {
         self.intervals.get(group).copied().unwrap_or(UNKNOWN_INTERVAL)
     }
 
-    pub fn has_rule_groups(&self) -> bool {
-        !self.intervals.is_empty()
+    /// `None` without rule groups.
+    pub fn shortest_interval(&self) -> Option<Duration> {
+        self.intervals.values().min().copied()
     }
 }
 

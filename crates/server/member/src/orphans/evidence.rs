@@ -35,8 +35,20 @@ pub struct RuleAlert {
     /// Of the rule.
     pub name: Name,
     pub tags: TagSet,
-    /// Its grace period has not begun. See [`super::successors`].
-    pub awaits_successor: bool,
+    pub succession: Succession,
+}
+
+/// Whether another rule continues an alert: see [`super::successors`]. Among several rules, the greatest value counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Succession {
+    /// The grace period runs.
+    None,
+    /// A successor has had the alert, and its latest result lacks it. The alert ends after this `keep_firing_for`.
+    Recovered(Duration),
+    /// The grace period runs, in which the successor's own alert reaches the topics.
+    Firing,
+    /// A successor is pending, or may be once it has a result. The grace period has not begun.
+    Awaited,
 }
 
 pub struct Expiry {
@@ -130,7 +142,7 @@ impl<'a> Evidence<'a> {
                 let rule = alert.source.is_rule().then(|| RuleAlert {
                     name: alert.source.measurement.clone(),
                     tags: alert.tags.clone(),
-                    awaits_successor: false,
+                    succession: Succession::None,
                 });
                 let expired = if rule.is_some() { "its rule no longer yields it" } else { GROUP_EXPIRED };
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| expired)) {

@@ -36,6 +36,8 @@ pub(super) struct Evaluation<'a> {
     time: Time,
     /// The recorded metrics that are not being written.
     unwritten: BTreeMap<&'a str, Unwritten>,
+    /// Whether it has sent the store a series of an alert, which shows whether the store accepts writes.
+    has_tried_to_write: bool,
     part: Part,
     part_bytes: usize,
     part_started: Instant,
@@ -63,6 +65,7 @@ impl<'a> Evaluation<'a> {
             rules,
             time,
             unwritten: BTreeMap::new(),
+            has_tried_to_write: false,
             part: Part::default(),
             part_bytes: 0,
             part_started,
@@ -73,10 +76,7 @@ impl<'a> Evaluation<'a> {
         let target = self.target();
         if let Ok(target) = &target {
             let started = Instant::now();
-            let written = self.write(target, RuleKey::ALERTS, alert_series.to_vec()).await;
-            if written.as_ref().is_err_and(|fault| fault.culprit == Culprit::Store) {
-                self.note_unwritable(&target.store);
-            }
+            let written = self.write_alerts(target, alert_series.to_vec()).await;
             self.add_result(RuleKey::ALERTS, started, written.map(|()| Vec::new()), None);
         }
 
@@ -155,8 +155,7 @@ impl<'a> Evaluation<'a> {
         rule: &'a Rule,
     ) -> Result<Vec<ResultAlert>, Fault> {
         if rule.is_alerting() {
-            self.check_inputs(target, rule).await?;
-            return self.alerts(target, rule).await;
+            return self.checked_alerts(target, rule).await;
         }
 
         let outcome = self.record(target, key, rule).await;
@@ -167,19 +166,49 @@ impl<'a> Evaluation<'a> {
         outcome.map(|()| Vec::new())
     }
 
-    /// A store that refuses `ALERTS` also refuses what other groups record. A group with an alert to lose always writes `ALERTS`.
-    fn note_unwritable(&mut self, store: &Store) {
-        let read: BTreeSet<&'a str> = self.group().rules.iter().flat_map(|rule| words(&rule.expr)).collect();
+    /// The alerts of a rule, unless its recorded inputs are out of date.
+    async fn checked_alerts(&mut self, target: &Target, rule: &Rule) -> Result<Vec<ResultAlert>, Fault> {
+        self.check_inputs(target, rule).await?;
+        let alerts = self.alerts(target, rule).await?;
+
+        // A new alert may stem from series that other groups cannot write, as with `absent`.
+        if let Some(first) = alerts.first()
+            && !self.has_tried_to_write
+            && !self.recorded_inputs(&target.store, std::slice::from_ref(rule)).is_empty()
+            && self.write_alerts(target, vec![first.start_series(self.time)]).await.is_err()
+        {
+            self.check_inputs(target, rule).await?;
+        }
+        Ok(alerts)
+    }
+
+    /// A store that refuses the series of alerts also refuses what other groups record.
+    async fn write_alerts(&mut self, target: &Target, series: Vec<(TagSet, f64)>) -> Result<(), Fault> {
+        self.has_tried_to_write = !series.is_empty();
+        let written = self.write(target, RuleKey::ALERTS, series).await;
+
+        if written.as_ref().is_err_and(|fault| fault.culprit == Culprit::Store) {
+            for (metric, interval) in self.recorded_inputs(&target.store, &self.group().rules) {
+                self.unwritten.insert(metric, Unwritten { culprit: Culprit::Store, interval });
+            }
+        }
+        written
+    }
+
+    /// The metrics that some rules read and that running groups record, each with the interval of its group.
+    fn recorded_inputs<'r>(&self, store: &Store, readers: &'r [Rule]) -> BTreeMap<&'r str, i64> {
+        let read: BTreeSet<&str> = readers.iter().flat_map(|rule| words(&rule.expr)).collect();
         let is_same_store =
             |name: &str| self.effects.stores.find(name).is_ok_and(|other| other.name == store.name);
 
         let tasks = (self.effects.home.running_tasks)();
         let groups = tasks.iter().filter_map(|task| task.rule_group());
+        let mut inputs = BTreeMap::new();
         for writer in groups.filter(|other| !other.task.shadow && is_same_store(&other.task.store)) {
-            let unwritten = Unwritten { culprit: Culprit::Store, interval: writer.interval() };
             let recorded = writer.task.group.rules.iter().filter_map(|rule| read.get(rule.record.as_str()));
-            self.unwritten.extend(recorded.map(|name| (*name, unwritten)));
+            inputs.extend(recorded.map(|name| (*name, writer.interval())));
         }
+        inputs
     }
 
     /// The metrics that the rule reads, and that could not be written.

@@ -1,7 +1,8 @@
 //! The results of a rule group, which return through the log of its shard.
 
-use model::{Level, TagSet};
+use model::{Level, TagSet, Time};
 use prometheus_rules::RuleKey;
+use prometheus_rules::results::NAME_LABEL;
 use serde::{Deserialize, Serialize};
 
 /// The results of some rules. A large or slow evaluation has several parts.
@@ -56,6 +57,11 @@ impl Fault {
 }
 
 impl ResultAlert {
+    /// Its series of `ALERTS_FOR_STATE`, whose value is the start of its pending period in seconds.
+    pub fn start_series(&self, active_at: Time) -> (TagSet, f64) {
+        (self.labels.with(NAME_LABEL, "ALERTS_FOR_STATE"), (active_at / 1_000_000_000) as f64)
+    }
+
     /// About its size in a log entry.
     pub fn bytes(&self) -> usize {
         [&self.labels, &self.tags, &self.annotations].iter().map(|pairs| pairs.as_bytes().len()).sum()

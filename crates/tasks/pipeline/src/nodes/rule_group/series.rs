@@ -4,7 +4,7 @@ use super::status::{GroupStatus, RuleStatus, TrackedAlert};
 use super::{LEVEL_FIELD, RULE_FIELD, VALUE_FIELD};
 use crate::edge::Run;
 use crate::node::Cx;
-use model::{Column, Event, Field, Level, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
+use model::{Column, Event, Field, Level, Origin, OriginColumn, Rows, TagColumn, TagSet};
 use prometheus_rules::RuleKey;
 use prometheus_rules::results::NAME_LABEL;
 use std::collections::BTreeMap;
@@ -67,12 +67,11 @@ fn fields(key: RuleKey, rule: &RuleStatus) -> Vec<Field> {
 
 /// `ALERTS` and `ALERTS_FOR_STATE`, with their values. Rules with equal alerts share their series.
 pub(super) fn alert_series(status: &GroupStatus) -> Vec<(TagSet, f64)> {
-    let seconds = |time: Time| (time / 1_000_000_000) as f64;
     let mut series = BTreeMap::new();
     for alert in status.rules.values().flat_map(RuleStatus::active_alerts) {
         let labels = &alert.latest.labels;
         series.insert(labels.with(NAME_LABEL, "ALERTS").with("alertstate", alert.state.name()), 1.0);
-        series.insert(labels.with(NAME_LABEL, "ALERTS_FOR_STATE"), seconds(alert.active_at));
+        series.extend([alert.latest.start_series(alert.active_at)]);
     }
     series.into_iter().collect()
 }
