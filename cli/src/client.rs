@@ -293,6 +293,8 @@ fn is_untrusted(error: &(dyn std::error::Error + 'static)) -> bool {
             rustls::Error::InvalidCertificate(_)
                 | rustls::Error::InvalidCertRevocationList(_)
                 | rustls::Error::NoCertificatesPresented
+                // A certificate of an unsupported kind.
+                | rustls::Error::Other(_)
         );
     }
 

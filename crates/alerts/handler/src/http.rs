@@ -82,7 +82,7 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
         }
         source = cause.source();
     }
-    text
+    http_client::with_handshake_advice(text)
 }
 
 /// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are refusals.

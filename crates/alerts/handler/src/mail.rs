@@ -4,6 +4,7 @@
 pub(crate) mod addresses;
 mod connect;
 mod server;
+mod stream;
 
 pub(crate) use server::{Security, Server};
 

@@ -1,6 +1,8 @@
 //! Escapes the values in a message for the markup of a chat service. What the template's author wrote stays.
 
-use crate::web::clip;
+mod shorten;
+
+use shorten::{Shortened, close_html, shorten};
 use template::{MarkedText, Origin};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +31,8 @@ impl Markup {
     pub fn escape(self, message: &MarkedText, chars_max: usize) -> String {
         let mut out = String::new();
         let mut closer = "";
-        for (origin, text) in shortened(&self.resolve_trusted(message), chars_max).parts() {
+        let Shortened { message, lost_its_end } = shorten(&self.resolve_trusted(message), chars_max);
+        for (origin, text) in message.parts() {
             if origin == Origin::Author {
                 closer = self.scan(closer, text);
                 out.push_str(text);
@@ -38,7 +41,12 @@ impl Markup {
                 out.push_str(&escaped);
             }
         }
-        out
+
+        if !lost_its_end {
+            return out;
+        }
+        let balanced = if self == Markup::Html { close_html(out) } else { out + closer };
+        balanced + "…"
     }
 
     /// [`Self::escape`] for a string that is one value.
@@ -181,38 +189,6 @@ pub(crate) fn text_to_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('\n', "<br>\n")
 }
 
-/// Cuts the longest value if that suffices, so that the author's markup stays balanced. Otherwise cuts the end.
-fn shortened(message: &MarkedText, chars_max: usize) -> MarkedText {
-    let excess = message.text().chars().count().saturating_sub(chars_max);
-    if excess == 0 {
-        return message.clone();
-    }
-
-    let parts = message.parts();
-    let values = parts.iter().enumerate().filter(|(_, (origin, _))| *origin != Origin::Author);
-    let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
-    let longest = longest.filter(|(chars, _)| *chars > excess);
-    let mut marked = MarkedText::default();
-    let mut remaining = chars_max - 1;
-
-    for (index, (origin, text)) in parts.into_iter().enumerate() {
-        match longest {
-            Some((chars, at)) if at == index => marked.push(origin, &clip(text, chars - excess)),
-            Some(_) => marked.push(origin, text),
-            None => {
-                let kept: String = text.chars().take(remaining).collect();
-                remaining -= kept.chars().count();
-                marked.push(origin, &kept);
-            }
-        }
-    }
-
-    if longest.is_none() {
-        marked.push(Origin::Author, "…");
-    }
-    marked
-}
-
 /// Escapes `&`, `<` and `>`. Entities that are already there stay.
 fn entities(text: &str) -> String {
     let is_entity = |rest: &str| {
@@ -348,5 +324,18 @@ mod tests {
     fn a_long_value_is_cut_before_the_markup_around_it() {
         assert_eq!(Markup::Html.escape(&message("<b>§</b>", "<123456789"), 11), "<b>&lt;12…</b>");
         assert_eq!(Markup::Html.escape(&message("§ 123456789", "<"), 5), "&lt; 12…");
+    }
+
+    #[test]
+    fn a_long_message_is_cut_outside_of_its_markup() {
+        for (markup, template, chars_max, expected) in [
+            (Markup::Html, "<b>§</b> one\n<b>two</b> three", 22, "<b>a</b> one\n…"),
+            (Markup::Html, "§ <a href=\"http://wiki\">disks</a>", 12, "a …"),
+            (Markup::Html, "<pre><b>§</b> &amp; some more</pre>", 17, "<pre><b>a</b> </pre>…"),
+            (Markup::Html, "<i><a href=\"b\">§ and more</a></i>", 21, "<i><a href=\"b\">a and</a></i>…"),
+            (Markup::TelegramMarkdown, "```§ and more```", 9, "```a and```…"),
+        ] {
+            assert_eq!(markup.escape(&message(template, "a"), chars_max), expected);
+        }
     }
 }

@@ -36,7 +36,8 @@ const PRESERVING: [&str; 21] = [
 ];
 
 /// Nodes that keep tags, but rename or replace fields.
-const RENAMING_FIELDS: [&str; 5] = ["combine", "flatten", "join", "linearRegression", "sumSeries"];
+const RENAMING_FIELDS: [&str; 6] =
+    ["combine", "flatten", "histogramQuantile", "join", "linearRegression", "sumSeries"];
 
 /// The trusted text on one edge of the graph.
 #[derive(Clone, Debug, Default)]

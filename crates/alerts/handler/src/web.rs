@@ -6,7 +6,7 @@ use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry,
 use crate::http::{RESPONSE_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
 use crate::transport::{Transport, TransportSettings, credentials};
-use crate::{BuildError, DeliveryError, ServiceProblem, multipart, service_test};
+use crate::{BuildError, DeliveryError, FailureCause, ServiceProblem, multipart, service_test};
 use alert_types::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
@@ -30,6 +30,9 @@ const RESULT_BYTES_MAX: usize = 1 << 20;
 /// Makes the next request from the JSON of a response. `None` ends the attempt.
 type Next = Box<dyn FnOnce(&Value) -> Result<Option<Request>, DeliveryError> + Send>;
 
+/// Makes the smaller requests that replace one whose content was refused.
+type Split = Box<dyn FnOnce() -> Vec<Request> + Send>;
+
 /// Makes the variant of a request that uploads a PNG, from its URL and body. `None` if this one cannot have an image.
 type Attach = fn(&str, Value, &[u8]) -> Option<Request>;
 
@@ -49,6 +52,7 @@ pub(crate) struct Request {
     encoding: Encoding,
     attach: Option<Attach>,
     next: Option<Next>,
+    split: Option<Split>,
     /// If the service rejects it permanently, the notification still counts as delivered.
     is_optional: bool,
 }
@@ -63,6 +67,7 @@ impl Request {
             encoding: Encoding::Json,
             attach: None,
             next: None,
+            split: None,
             is_optional: false,
         }
     }
@@ -85,6 +90,11 @@ impl Request {
     /// Declares how the service accepts a chart. The variant has the headers of this request, and no next one.
     pub fn or_with_chart(self, attach: Attach) -> Request {
         Request { attach: Some(attach), ..self }
+    }
+
+    /// Declares the requests that are sent in its place, in order, if the service refuses its content.
+    pub fn or_split(self, split: impl FnOnce() -> Vec<Request> + Send + 'static) -> Request {
+        Request { split: Some(Box::new(split)), ..self }
     }
 
     pub fn get(url: impl Into<String>) -> Request {
@@ -166,12 +176,14 @@ type Revise = Box<dyn Fn(u16, &Value, &mut DeliveryError) + Send + Sync>;
 pub(crate) struct Rules {
     /// The service limits clients rather than keys, and gets one request at a time.
     pub serial: bool,
+    /// The endpoint is the user's own. No service confirms with a web page, but a proxy may respond with its login page.
+    pub accepts_web_page: bool,
     pub revise: Revise,
 }
 
 impl Default for Rules {
     fn default() -> Rules {
-        Rules { serial: false, revise: Box::new(|_, _, _| {}) }
+        Rules { serial: false, accepts_web_page: false, revise: Box::new(|_, _, _| {}) }
     }
 }
 
@@ -213,7 +225,7 @@ impl Web {
         }
         let destination = services.destinations.get(&key, rules.serial);
         let charts = services.charts.for_kind(self.section, &services.config);
-        Ok(Arc::new(WebClient { web: self, transport, destination, revise: rules.revise, charts }))
+        Ok(Arc::new(WebClient { web: self, transport, destination, rules, charts }))
     }
 }
 
@@ -268,7 +280,7 @@ struct WebClient {
     web: Web,
     transport: Transport,
     destination: Arc<Destination>,
-    revise: Revise,
+    rules: Rules,
     charts: Option<Charts>,
 }
 
@@ -279,34 +291,21 @@ impl ReceiverClient for WebClient {
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
-            let hide = |error: DeliveryError| DeliveryError { error: self.hide(error.error), ..error };
-            let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
+            let Some(request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
             if let Some(upload) = self.with_chart(&request, delivery, retry).await {
-                match self.send(upload, RESPONSE_BYTES_MAX).await.map_err(hide) {
+                match self.send(upload, RESPONSE_BYTES_MAX).await.map_err(|error| self.hide(error)) {
                     // Only after a definite refusal is it certain that nobody has the notification.
                     Err(error) if !error.retryable => log_refusal(self.web.section, &error),
                     result => return result.map(drop),
                 }
             }
 
-            loop {
-                let next = request.next.take();
-                let headers = request.headers.clone();
-                let is_optional = request.is_optional;
-                let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { RESPONSE_BYTES_MAX };
-
-                let response = match self.send(request, bytes_max).await.map_err(hide) {
-                    Err(error) if is_optional && !error.retryable => {
-                        tracing::warn!(service = self.web.section, err = %error, "a notification was sent, but an update was rejected");
-                        Value::Null
-                    }
-                    response => response?,
-                };
-
-                let Some(make_next) = next else { return Ok(()) };
-                let Some(next) = make_next(&response)? else { return Ok(()) };
-                request = if next.headers.is_empty() { Request { headers, ..next } } else { next };
+            let mut stack = vec![request];
+            while let Some(request) = stack.pop() {
+                let following = self.exchange(request).await?;
+                stack.extend(following.into_iter().rev());
             }
+            Ok(())
         })
     }
 
@@ -331,6 +330,31 @@ impl WebClient {
             let png = charts.png(delivery, retry).await?;
             Some(Request { headers, ..attach(&url, body, &png)? })
         }
+    }
+
+    /// Sends a request, and returns those that follow from its result.
+    async fn exchange(&self, mut request: Request) -> Result<Vec<Request>, DeliveryError> {
+        let next = request.next.take();
+        let split = request.split.take();
+        let headers = request.headers.clone();
+        let is_optional = request.is_optional;
+        let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { RESPONSE_BYTES_MAX };
+
+        let response = match self.send(request, bytes_max).await.map_err(|error| self.hide(error)) {
+            Ok(response) => response,
+            Err(error) if is_optional && !error.retryable => {
+                tracing::warn!(service = self.web.section, err = %error, "a notification was sent, but an update was rejected");
+                Value::Null
+            }
+            Err(error) if error.cause == FailureCause::Content => {
+                return split.map(|split| split()).ok_or(error);
+            }
+            Err(error) => return Err(error),
+        };
+
+        let Some(make_next) = next else { return Ok(Vec::new()) };
+        let Some(next) = make_next(&response)? else { return Ok(Vec::new()) };
+        Ok(vec![if next.headers.is_empty() { Request { headers, ..next } } else { next }])
     }
 
     async fn send(&self, request: Request, bytes_max: usize) -> Result<Value, DeliveryError> {
@@ -380,25 +404,39 @@ impl WebClient {
         let body = beginning(response, bytes_max).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
 
-        let error = if status.is_success() {
-            (self.web.refusal)(&json)
-        } else {
+        let error = if !status.is_success() {
             Some(rejected(status, FAILED, error_message(&json, &body)))
+        } else if is_web_page(&body) && !self.rules.accepts_web_page {
+            let why =
+                "the response is a web page, not the service's confirmation: check the URL and the proxy";
+            Some(DeliveryError::retryable(FAILED, why).with("code", status.as_u16()))
+        } else {
+            (self.web.refusal)(&json)
         };
         let Some(mut error) = error else { return Ok(json) };
         error.retry_after = if error.retryable { wait.or_else(|| requested_wait(&json)) } else { None };
-        (self.revise)(status.as_u16(), &json, &mut error);
+        (self.rules.revise)(status.as_u16(), &json, &mut error);
         Err(error)
     }
 
-    fn hide(&self, text: String) -> String {
+    fn hide(&self, error: DeliveryError) -> DeliveryError {
         // The last part of a webhook's URL is its secret.
         let parts = self.web.secrets.iter().flat_map(|secret| {
             [Some(secret.as_str()), secret.rsplit('/').next(), secret.split("token=").nth(1)]
         });
         let secrets = parts.flatten().filter(|secret| !secret.is_empty());
-        secrets.fold(text, |text, secret| text.replace(secret, HIDDEN))
+        DeliveryError {
+            error: secrets.fold(error.error, |text, secret| text.replace(secret, HIDDEN)),
+            ..error
+        }
     }
+}
+
+/// The content type does not tell: Slack declares its `ok` as HTML.
+fn is_web_page(body: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(body).to_lowercase();
+    let is_markup = text.trim_start_matches('\u{feff}').trim_start().starts_with('<');
+    is_markup && ["<!doctype html", "<html"].iter().any(|tag| text.contains(tag))
 }
 
 /// The tokens of a request, which a response may echo. Tokens issued at run time are not among the configured secrets.

@@ -251,3 +251,23 @@ async fn alerts_wait_for_the_right_password() {
     rig.deliverer.replace_services(login("s3cret"));
     assert_eq!(rig.delivered(1).await, [1]);
 }
+
+#[tokio::test]
+async fn a_self_signed_authority_in_the_ca_file_is_trusted_as_the_server() {
+    let Certificate { cert, key, .. } = &Certificate::new();
+    let mut parameters = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("a name");
+    parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let pair = rcgen::KeyPair::generate().expect("a key");
+    std::fs::write(cert, parameters.self_signed(&pair).expect("a certificate").pem()).expect("written");
+    std::fs::write(key, pair.serialize_pem()).expect("written");
+    let Some((mut server, port)) = start(&[cert, key]).await else { return };
+
+    let mut rig = Rig::new(fast());
+    let integration = format!(
+        "email_configs: [{{smarthost: '127.0.0.1:{port}', to: ops@example.com, from: 'a@example.com (Alerts)', \
+         auth_username: user, auth_password: s3cret, tls_config: {{ca_file: '{cert}'}}}}]"
+    );
+    assert!(rig.deliverer.submit(crate::links::routed(&rig, &integration, &["a"])));
+    rig.delivered(1).await;
+    assert_eq!(server.json().await["tls"], json!(true));
+}

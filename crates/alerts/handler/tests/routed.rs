@@ -274,3 +274,62 @@ async fn a_page_is_not_dropped_if_its_receiver_is_renamed_as_the_attempt_starts(
 
     assert!(rig.failure().await.contains("the routing tree no longer has it"));
 }
+
+#[tokio::test]
+async fn only_a_services_confirmation_counts_as_delivered() {
+    const TELEGRAM: &str = "telegram_configs: [{api_url: URL, bot_token: '1:k', chat_id: 1}]";
+    const JIRA: &str = "jira_configs: [{api_url: URL, project: OPS, issue_type: Bug}]";
+    const SLACK: &str = "slack_configs: [{api_url: URL}]";
+    const LOGIN: &str = "<!DOCTYPE html><html><body>Sign in</body></html>";
+
+    for (integration, response, error) in [
+        (SLACK, LOGIN, Some("web page")),
+        (PAGERDUTY, LOGIN, Some("web page")),
+        (JIRA, LOGIN, Some("web page")),
+        (JIRA, "{}", Some("issues")),
+        (TELEGRAM, r#"{"ok":false,"error_code":502,"description":"Bad Gateway"}"#, Some("Bad Gateway")),
+        (SLACK, "ok", None),
+        (SLACK, "", None),
+        (SLACK, r#"{"success":true}"#, None),
+        ("webhook_configs: [{url: URL}]", LOGIN, None),
+    ] {
+        let receiver = Receiver::with(move |_| Response::new(200, &[], response));
+        let mut rig = Rig::with(fast(), services(config(receiver.address)));
+        let delivery = routed(&rig, &integration.replace("URL", &receiver.url()), &["a"]);
+        assert!(rig.deliverer.submit(delivery));
+
+        match error {
+            Some(expected) => {
+                let failure = rig.failure().await;
+                assert!(failure.contains(expected), "{integration}: {failure}");
+            }
+            None => drop(rig.delivered(1).await),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_webhooks_fallback_has_real_alerts_and_every_recovery() {
+    let alerts = |request: &Request| request.json()["alerts"].as_array().expect("alerts").clone();
+    let receiver =
+        Receiver::with(move |request| Response::status(if alerts(request).len() > 2 { 413 } else { 200 }));
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    let integration = format!("webhook_configs: [{{url: '{}'}}]", receiver.url());
+
+    let mut delivery = routed(&rig, &integration, &["a", "b", "c", "d", "e"]);
+    for (_, alert) in &mut Arc::make_mut(delivery.group.as_mut().expect("a group")).alerts[2..] {
+        (alert.level, alert.ends) = (Level::Ok, Some(1));
+    }
+    assert!(rig.deliverer.submit(delivery));
+    rig.delivered(1).await;
+
+    let requests = receiver.requests(4).await;
+    let sent: Vec<Value> = requests[2..].iter().flat_map(alerts).collect();
+    let states: Vec<String> =
+        sent.iter().map(|alert| format!("{} {}", alert["labels"]["host"], alert["status"])).collect();
+    assert_eq!(states.join(", ").replace('"', ""), "a firing, c resolved, d resolved, e resolved");
+
+    let full = alerts(&requests[0]);
+    assert!(sent.iter().all(|alert| full.iter().any(|real| real["fingerprint"] == alert["fingerprint"])));
+    assert_eq!(requests[2].json()["truncatedAlerts"], 3);
+}

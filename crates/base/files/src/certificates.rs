@@ -30,7 +30,7 @@ struct LastCheck {
 }
 
 /// Modification time and length of a file.
-type Stamp = (SystemTime, u64);
+pub type Stamp = (SystemTime, u64);
 
 impl<T, E: Display> Reloader<T, E> {
     /// Loads for the first time. `port` names the port in the log, such as "the peer port".
@@ -81,7 +81,8 @@ impl<T, E> Debug for Reloader<T, E> {
     }
 }
 
-fn stamps(files: &[PathBuf]) -> Vec<Option<Stamp>> {
+/// What tells whether files have changed. `None` for one that is missing.
+pub fn stamps(files: &[PathBuf]) -> Vec<Option<Stamp>> {
     let stamp = |path: &PathBuf| {
         let file = std::fs::metadata(path).ok()?;
         Some((file.modified().ok()?, file.len()))

@@ -2,16 +2,21 @@
 
 mod blocked;
 mod connection;
+mod der;
 mod fetched;
+mod identity;
 mod listed;
 pub mod reachability;
 mod tls;
+mod unsupported;
 
 pub use blocked::{block, send};
 pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
 pub use files::SettingError;
-pub use tls::{Tls, Versions, read as read_pem};
+pub use identity::identity;
+pub use tls::{Tls, Versions};
+pub use unsupported::with_handshake_advice;
 
 use blocked::{Resolver, names_blocked};
 use reqwest::redirect::{Action, Attempt, Policy};
@@ -119,7 +124,7 @@ pub fn root_cause(error: &dyn Error) -> String {
     while let Some(source) = cause.source() {
         cause = source;
     }
-    cause.to_string()
+    with_handshake_advice(cause.to_string())
 }
 
 /// How long the receiver asks to wait before the next attempt, in seconds or as a date.
@@ -194,7 +199,7 @@ mod tests {
             (&*other, "", "", "other holds no certificate authority"),
             ("/none", "", "", "cannot read /none: No such file"),
             ("", &*cert, "", "must be given together"),
-            ("", &cert, &other, "are not a certificate and its key"),
+            ("", &cert, &other, "as a certificate and its key"),
         ] {
             let tls = Tls { ca: ca.into(), cert: cert.into(), key: key.into(), ..Tls::default() };
             let error = client(&tls, None).expect_err("a bad file");

@@ -1,10 +1,13 @@
 //! Converts the `ssl-*` settings to a rustls configuration.
 
-use crate::listed;
+use crate::unsupported::explain;
+use crate::{identity, listed};
 use files::SettingError;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
+};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
@@ -40,7 +43,7 @@ impl Tls {
         self.config_for(Versions::All)
     }
 
-    pub(crate) fn config_for(&self, versions: Versions) -> Result<ClientConfig, SettingError> {
+    pub fn config_for(&self, versions: Versions) -> Result<ClientConfig, SettingError> {
         let provider = Arc::new(ring::default_provider());
         let versions = match versions {
             Versions::All => rustls::DEFAULT_VERSIONS,
@@ -65,7 +68,7 @@ impl Tls {
 
         let unusable = |error: String| {
             format!(
-                "{} and {} are not a certificate and its key: {error}",
+                "cannot use {} and {} as a certificate and its key: {error}",
                 label(&self.cert),
                 label(&self.key)
             )
@@ -74,7 +77,7 @@ impl Tls {
         let cert = certificates(&self.cert)?;
         let key = read(&self.key)?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
-        builder.with_client_auth_cert(cert, key).map_err(|error| unusable(error.to_string()).into())
+        Ok(builder.with_client_cert_resolver(identity(cert, &key).map_err(unusable)?))
     }
 
     /// `None` if the system has no certificate authorities, and no others are given.
@@ -135,7 +138,7 @@ fn label(source: &str) -> &str {
 }
 
 /// Reads a PEM setting of [`Tls`], which is a path or inline PEM.
-pub fn read(path: &str) -> Result<Vec<u8>, SettingError> {
+fn read(path: &str) -> Result<Vec<u8>, SettingError> {
     if is_inline(path) {
         return Ok(path.into());
     }
@@ -154,6 +157,21 @@ struct CertificateCheck {
     provider: Arc<CryptoProvider>,
 }
 
+impl CertificateCheck {
+    /// Checks that the server has the key of its certificate. Where any certificate is accepted, that proves nothing.
+    fn check_key(
+        &self,
+        cert: &CertificateDer<'_>,
+        verify: impl FnOnce(&WebPkiSupportedAlgorithms) -> Result<HandshakeSignatureValid, Error>,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        if self.authorities.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify(&self.provider.signature_verification_algorithms)
+            .map_err(|error| explain(error, cert, std::iter::empty()))
+    }
+}
+
 impl ServerCertVerifier for CertificateCheck {
     fn verify_server_cert(
         &self,
@@ -165,12 +183,13 @@ impl ServerCertVerifier for CertificateCheck {
     ) -> Result<ServerCertVerified, Error> {
         let Some(authorities) = &self.authorities else { return Ok(ServerCertVerified::assertion()) };
         let name = self.name.as_ref().unwrap_or(name);
-        match authorities.verify_server_cert(cert, intermediates, name, ocsp, now) {
+        let verified = match authorities.verify_server_cert(cert, intermediates, name, ocsp, now) {
             Err(error) if self.listed.contains(cert) => {
                 listed::verify(cert, name, error).map(|()| ServerCertVerified::assertion())
             }
             verified => verified,
-        }
+        };
+        verified.map_err(|error| explain(error, cert, intermediates.iter().chain(&self.listed)))
     }
 
     fn verify_tls12_signature(
@@ -179,7 +198,7 @@ impl ServerCertVerifier for CertificateCheck {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
+        self.check_key(cert, |algorithms| verify_tls12_signature(message, cert, dss, algorithms))
     }
 
     fn verify_tls13_signature(
@@ -188,10 +207,14 @@ impl ServerCertVerifier for CertificateCheck {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
+        self.check_key(cert, |algorithms| verify_tls13_signature(message, cert, dss, algorithms))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        let mut schemes = self.provider.signature_verification_algorithms.supported_schemes();
+        if self.authorities.is_none() {
+            schemes.push(SignatureScheme::ECDSA_NISTP521_SHA512);
+        }
+        schemes
     }
 }

@@ -74,10 +74,12 @@ impl TlsSettings {
             }
         })?;
 
-        let mut config = ServerConfig::builder_with_provider(Arc::new(self.provider()?))
+        let identity = http_client::identity(certificates, &key).map_err(unusable)?;
+        let builder = ServerConfig::builder_with_provider(Arc::new(self.provider()?))
             .with_protocol_versions(&self.versions()?)
-            .and_then(|builder| builder.with_no_client_auth().with_single_cert(certificates, key))
             .map_err(|error| unusable(error.to_string()))?;
+
+        let mut config = builder.with_no_client_auth().with_cert_resolver(identity);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(config)
     }

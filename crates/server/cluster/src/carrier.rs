@@ -98,6 +98,10 @@ pub mod kind {
     pub const WATCHERS: u32 = 47;
     /// Asks for the status of rule groups.
     pub const RULE_GROUPS: u32 = 48;
+    /// Asks for the failed scrapes that remote write has reported.
+    pub const FAILED_SCRAPES: u32 = 49;
+    /// Asks which rows of a table select a series.
+    pub const ROW_USE: u32 = 50;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

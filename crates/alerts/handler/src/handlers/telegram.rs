@@ -6,7 +6,7 @@ use crate::markup::Markup;
 use crate::options::{CheckedOptions, id, int, switch, text};
 use crate::service_test::{Start, Target};
 use crate::services::telegram::{self, CHARS_MAX, Message};
-use crate::web::{Web, by_status};
+use crate::web::Web;
 use http_client::Tls;
 
 pub(super) static KIND: HandlerKind = HandlerKind {
@@ -72,7 +72,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
             };
             Ok(Some(message.request(&format!("{}{}", section.url, section.token))))
         }),
-        refusal: by_status,
+        refusal: telegram::refusal,
     }
     .build(services)
 }

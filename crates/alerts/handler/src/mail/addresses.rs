@@ -1,8 +1,19 @@
-//! Splits lists of addresses as people type them into a mail program.
+//! Reads addresses, and lists of them, as people type them into a mail program.
 
+use lettre::address::AddressError;
+use lettre::message::Mailbox;
 use template::{MarkedText, Origin};
 
 const SEPARATORS: [char; 3] = [',', ';', '\n'];
+
+/// Parses an address, which may end in a comment. As in Go, the comment in `a@example.com (Ann)` is the name.
+pub(crate) fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
+    let comment = text.trim_end().strip_suffix(')').and_then(|text| text.rsplit_once('('));
+    let Some((address, comment)) = comment else { return text.parse() };
+
+    let Mailbox { name, email } = address.trim_end().parse()?;
+    Ok(Mailbox { name: name.or_else(|| Some(comment.replace(char::is_control, " "))), email })
+}
 
 /// Splits at commas, semicolons and line breaks outside of quotes and brackets, and between bare addresses.
 pub(crate) fn split(list: &str) -> Vec<String> {
@@ -60,6 +71,17 @@ mod tests {
         ] {
             assert_eq!(split(list), expected);
         }
+    }
+
+    #[test]
+    fn an_address_may_end_in_a_comment() {
+        for (text, name) in
+            [("a@x", None), ("a@x (On call)", Some("On call")), ("Ann <a@x> (ops) ", Some("Ann"))]
+        {
+            let parsed = mailbox(text).expect(text);
+            assert_eq!((parsed.email.to_string().as_str(), parsed.name.as_deref()), ("a@x", name));
+        }
+        assert!(mailbox("(a@x)").is_err());
     }
 
     #[test]

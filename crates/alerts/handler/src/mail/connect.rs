@@ -1,24 +1,27 @@
 //! Opens a connection to the mail server: greeting, TLS and login.
 
+use super::stream::{EncryptedStream, duplicate};
 use super::{Security, Server, code, failed};
-use crate::http::Clients;
+use crate::http::{Clients, chain};
 use crate::oauth::Tokens;
 use crate::web::FAILED;
 use crate::{BuildError, DeliveryError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
-use http_client::{Tls, Versions, read_pem};
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
-use lettre::transport::smtp::client::{
-    AsyncSmtpConnection as Connection, Certificate, CertificateStore, Identity, TlsParameters, TlsVersion,
-};
+use lettre::transport::smtp::client::{AsyncSmtpConnection as Connection, AsyncTokioStream};
+use lettre::transport::smtp::commands::Starttls;
 use lettre::transport::smtp::extension::ClientId;
 use md5::Md5;
+use rustls::ClientConfig;
+use std::io;
 use std::net::IpAddr;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Servers lock accounts after many failed logins.
@@ -28,7 +31,7 @@ pub(super) struct Connector {
     pub server: Server,
     hello: ClientId,
     /// Built on first use, because it loads the system's certificates.
-    tls: OnceLock<Result<TlsParameters, String>>,
+    tls: OnceLock<Result<Arc<ClientConfig>, String>>,
     tokens: Option<Tokens>,
 }
 
@@ -39,22 +42,18 @@ impl Connector {
         Ok(Connector { hello: hello(&server.hello, &server.hostname), server, tls: OnceLock::new(), tokens })
     }
 
-    /// No error is final, because none is the fault of a notification.
     pub async fn connect(&self) -> Result<Connection, DeliveryError> {
-        let failed = |error: smtp::Error| DeliveryError { retryable: true, ..failed(&error) };
-        let implicit = if self.server.security == Security::Implicit { Some(self.tls()?) } else { None };
-        let server = (self.server.host.as_str(), self.server.port);
-        let connecting =
-            Connection::connect_tokio1(server, Some(CONNECT_TIMEOUT), &self.hello, implicit, None);
         let address = self.server.address();
-        let connected = http_client::reachability::connect(&address, connecting).await;
-        let mut connection =
-            connected.map_err(|timeout| DeliveryError::retryable(FAILED, timeout))?.map_err(failed)?;
+        let connected = http_client::reachability::connect(&address, self.open()).await;
+        let (mut connection, plain_socket) = connected.map_err(io_failed)??;
 
-        if self.server.security == Security::StartTls
-            || (self.server.security == Security::StartTlsIfOffered && connection.can_starttls())
-        {
-            connection.starttls(self.tls()?, &self.hello).await.map_err(failed)?;
+        let wants_tls = match self.server.security {
+            Security::StartTls => true,
+            Security::StartTlsIfOffered => connection.can_starttls(),
+            Security::Implicit | Security::None => false,
+        };
+        if wants_tls && let Some(socket) = plain_socket {
+            connection = self.start_tls(connection, socket).await?;
         }
 
         if !self.server.username.is_empty() {
@@ -67,18 +66,55 @@ impl Connector {
 
             self.log_in(&mut connection, token).await.map_err(|error| DeliveryError {
                 retry_after: error.is_permanent().then_some(LOGIN_RETRY),
-                ..failed(error)
+                ..smtp_failed(error)
             })?;
         }
         Ok(connection)
     }
 
-    fn tls(&self) -> Result<TlsParameters, DeliveryError> {
-        let built = self.tls.get_or_init(|| {
-            tls_parameters(&self.server)
-                .map_err(|error| format!("cannot prepare TLS for the mail server: {error}"))
+    /// Connects and greets the server. Also returns the socket of a connection that is not encrypted.
+    async fn open(&self) -> Result<(Connection, Option<std::net::TcpStream>), DeliveryError> {
+        let connecting = TcpStream::connect((self.server.host.as_str(), self.server.port));
+        let connected = timeout(CONNECT_TIMEOUT, connecting).await.map_err(io::Error::from);
+        let socket = connected.flatten().map_err(io_failed)?;
+
+        if self.server.security == Security::Implicit {
+            return Ok((self.greet(self.encrypt(socket).await?).await?, None));
+        }
+        let (socket, spare) = duplicate(socket).map_err(io_failed)?;
+        Ok((self.greet(socket).await?, Some(spare)))
+    }
+
+    async fn start_tls(
+        &self,
+        mut plain: Connection,
+        socket: std::net::TcpStream,
+    ) -> Result<Connection, DeliveryError> {
+        if !plain.can_starttls() {
+            return Err(DeliveryError::retryable(FAILED, "STARTTLS is not supported on this server"));
+        }
+        plain.command(Starttls).await.map_err(smtp_failed)?;
+        // This discards whatever else arrived in plain text.
+        drop(plain);
+
+        let socket = TcpStream::from_std(socket).map_err(io_failed)?;
+        self.greet(self.encrypt(socket).await?.with_greeting()).await
+    }
+
+    async fn greet(&self, stream: impl AsyncTokioStream + 'static) -> Result<Connection, DeliveryError> {
+        Connection::connect_with_transport(Box::new(stream), &self.hello).await.map_err(smtp_failed)
+    }
+
+    async fn encrypt(&self, socket: TcpStream) -> Result<EncryptedStream, DeliveryError> {
+        let Server { tls, versions, host, .. } = &self.server;
+        let config = self.tls.get_or_init(|| {
+            let config = tls.config_for(*versions);
+            config.map(Arc::new).map_err(|error| format!("cannot prepare TLS for the mail server: {error}"))
         });
-        built.clone().map_err(|why| DeliveryError::retryable(FAILED, why))
+        let config = config.clone().map_err(|why| DeliveryError::retryable(FAILED, why))?;
+
+        let name = if tls.server_name.is_empty() { host } else { &tls.server_name };
+        EncryptedStream::handshake(socket, config, name).await.map_err(io_failed)
     }
 
     async fn log_in(&self, connection: &mut Connection, token: Option<String>) -> Result<(), smtp::Error> {
@@ -121,26 +157,13 @@ impl Connector {
     }
 }
 
-fn tls_parameters(server: &Server) -> Result<TlsParameters, Box<dyn std::error::Error>> {
-    let Tls { ca, cert, key, insecure_skip_verify, server_name } = &server.tls;
-    let mut builder =
-        TlsParameters::builder(if server_name.is_empty() { &server.host } else { server_name }.clone())
-            .dangerous_accept_invalid_certs(*insecure_skip_verify)
-            .dangerous_accept_invalid_hostnames(*insecure_skip_verify);
+/// No error of a connection is final, because none is the fault of a notification.
+fn smtp_failed(error: smtp::Error) -> DeliveryError {
+    DeliveryError { retryable: true, ..failed(&error) }
+}
 
-    if !ca.is_empty() {
-        let authorities = Certificate::from_pem(&read_pem(ca)?)?;
-        builder = builder.certificate_store(CertificateStore::None).add_root_certificate(authorities);
-    }
-
-    if !cert.is_empty() {
-        builder = builder.identify_with(Identity::from_pem(&read_pem(cert)?, &read_pem(key)?)?);
-    }
-    if server.versions == Versions::Only13 {
-        builder = builder.set_min_tls_version(TlsVersion::Tlsv13);
-    }
-
-    Ok(builder.build_rustls()?)
+fn io_failed(error: io::Error) -> DeliveryError {
+    DeliveryError::retryable(FAILED, format!("Connection error: {}", chain(&error)))
 }
 
 /// Some servers reject a name that is not fully qualified but accept any address literal.

@@ -20,7 +20,6 @@ pub(crate) struct Server {
     pub port: u16,
     pub security: Security,
     pub tls: Tls,
-    /// Only a minimum has an effect.
     pub versions: Versions,
     /// The name in the greeting. If it is empty, `hostname` is used if it is fully qualified.
     pub hello: String,

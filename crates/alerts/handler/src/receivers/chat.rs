@@ -94,12 +94,15 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
     }
 
     let body = s.body("message", "telegram.default.message");
-    Service::new("telegram", &api, &[&token]).sender(s, move |group| {
-        let (markup, parse_mode) =
-            if group.is_plain() { (Markup::Plain, String::new()) } else { (markup, parse_mode.clone()) };
-        let text = markup.escape(&body.get(group), telegram::CHARS_MAX);
-        Ok(Some(telegram::Message { text, parse_mode, ..fixed.clone() }.request(&url)))
-    })
+    Service { refusal: telegram::refusal, ..Service::new("telegram", &api, &[&token]) }.sender(
+        s,
+        move |group| {
+            let (markup, parse_mode) =
+                if group.is_plain() { (Markup::Plain, String::new()) } else { (markup, parse_mode.clone()) };
+            let text = markup.escape(&body.get(group), telegram::CHARS_MAX);
+            Ok(Some(telegram::Message { text, parse_mode, ..fixed.clone() }.request(&url)))
+        },
+    )
 }
 
 pub(super) fn webex(s: &Settings<'_>) -> Sender {

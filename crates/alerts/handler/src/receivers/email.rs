@@ -4,12 +4,11 @@ use super::setting::Setting;
 use super::settings::Settings;
 use super::{Sender, http};
 use crate::Retry;
-use crate::mail::addresses::split_rendered;
+use crate::mail::addresses::{mailbox, split, split_rendered};
 use crate::mail::{Pool, Security, Server};
 use crate::markup::Markup;
 use crate::services::email::{self, KIND, Mail};
 use alert_types::Delivery;
-use http_client::Versions;
 use lettre::message::header::HeaderName;
 use std::time::Duration;
 
@@ -24,15 +23,21 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let has_html = s.own.text("html").is_none_or(|html| !html.is_empty());
 
     let from = s.required("from", "smtp_from");
-    if !from.is_empty() && !from.contains(['@', '{']) {
-        s.own.warn(&["from"], format_args!("{from:?} is not an e-mail address"));
+    let to = s.own.required("to");
+    if !from.is_empty() && !from.contains("{{") {
+        check_address(s, "from", &from);
+    }
+    if !to.contains("{{") {
+        for address in split(&to) {
+            check_address(s, "to", &address);
+        }
     }
 
     let body = s.body("text", "");
     let page = s.html("html", "email.default.html");
     let mail = setting!(Mail {
         from: s.rendered("from", &from),
-        to: s.template("to", &s.own.required("to")).map(|list| split_rendered(&list.unwrap_or_default())),
+        to: s.template("to", &to).map(|list| split_rendered(&list.unwrap_or_default())),
         subject: headers.summary(title, "email.default.subject", Markup::Plain, usize::MAX),
         headers: Setting::all(thread(s).into_iter().chain(further_headers(&headers, title)).collect())
             .filter(|(_, value)| !value.is_empty()),
@@ -50,6 +55,12 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
                 move |delivery: &Delivery, retry: &Retry| Ok(mail.get(&context.group(delivery, retry)?));
             email::handler(pool, services, Box::new(compose))
         }),
+    }
+}
+
+fn check_address(s: &Settings<'_>, key: &str, address: &str) {
+    if mailbox(address).is_err() {
+        s.own.warn(&[key], format_args!("{address:?} is not an e-mail address"));
     }
 }
 
@@ -82,10 +93,6 @@ fn server(s: &Settings<'_>) -> Server {
         s.global.section("smtp_tls_config")
     };
     let (tls, versions) = http::tls(&section);
-
-    if versions == Versions::Only12 {
-        section.warn(&["max_version"], "ignored: TLS 1.3 is used if the mail server offers it");
-    }
 
     if security == Security::None {
         s.own.ignore("tls_config", "require_tls is false");

@@ -97,13 +97,12 @@ impl<'a> Group<'a> {
         MarkedText::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
     }
 
-    /// The group with one alert that stands for all, for a receiver that may have refused the size of their list.
-    pub fn summarized(&self) -> Group<'a> {
-        let event = &self.delivery.event;
-        let labels = self.notification.common_labels();
-        let summary = RoutedAlert::new(event, labels, TagSet::new([("summary", &event.state.message)]));
+    /// The group with only its most severe alert, for a receiver that may have refused the size of their list.
+    pub fn reduced(&self) -> Group<'a> {
+        let alerts = &self.notification.alerts;
+        let worst = alerts.iter().rev().max_by_key(|(_, alert)| (alert.ends.is_none(), alert.level));
         let notification =
-            Notification { alerts: vec![(EventKey::default(), summary)], ..self.notification.clone() };
+            Notification { alerts: Vec::from_iter(worst.cloned()), ..self.notification.clone() };
         Group { notification, data: OnceCell::new(), ..*self }
     }
 

@@ -1,13 +1,14 @@
 //! `webhook_configs` and `incidentio_configs`: the group as Alertmanager's JSON.
 
+mod fallback;
+
 use super::Sender;
-use super::group::Group;
 use super::http::Service;
 use super::setting::Setting;
 use super::settings::{Settings, is_http_url};
 use super::structured::typed;
 use crate::DeliveryError;
-use crate::web::{FAILED, Request};
+use crate::web::{FAILED, Request, Rules};
 use serde_json::Value;
 
 const INCIDENTIO_BYTES_MAX: usize = 512 << 10;
@@ -21,21 +22,22 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         s.own.ignore("max_alerts", "the templates of payload get all alerts");
     }
 
-    Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
+    let rules = Rules { accepts_web_page: true, ..Rules::default() };
+    Service { rules, ..Service::new("post", &source, &secrets(&source)) }.sender(s, move |group| {
         let url = url
             .get(group)
             .ok_or_else(|| DeliveryError::permanent(FAILED, "the template of the URL yields no http URL"))?;
-        let summary = group.is_plain().then(|| group.summarized());
-        let shown = summary.as_ref().unwrap_or(group);
+        let post = Post { url, token: String::new(), key: group.delivery.key() };
         if let Some(payload) = &payload {
-            return Ok(Some(request(group, &url, &payload.get(shown))));
+            let reduced = group.is_plain().then(|| group.reduced());
+            return Ok(Some(post.request(&payload.get(reduced.as_ref().unwrap_or(group)))));
         }
 
-        let mut body = shown.notification.json(group.external_url(), alerts_max);
+        let mut body = group.notification.json(group.external_url(), alerts_max);
         if group.delivery.provisional {
             body["provisional"] = true.into();
         }
-        Ok(Some(request(group, &url, &body)))
+        Ok(Some(if group.is_plain() { fallback::request(post, body) } else { post.request(&body) }))
     })
 }
 
@@ -48,23 +50,41 @@ pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
 
     let alerts_max = alerts_max(s);
     Service::new("incidentio", &url, &[&url, &token]).sender(s, move |group| {
-        let summary = group.is_plain().then(|| group.summarized());
-        let notification = &summary.as_ref().unwrap_or(group).notification;
-        let mut count = alerts_max.min(notification.alerts.len());
-        loop {
-            let mut body = notification.json(group.external_url(), count);
+        let post = Post { url: url.clone(), token: token.clone(), key: group.delivery.key() };
+        let body_with = |count: usize| {
+            let mut body = group.notification.json(group.external_url(), count);
             body["version"] = "1".into();
+            body
+        };
+
+        let mut count = alerts_max.min(group.notification.alerts.len());
+        if group.is_plain() {
+            return Ok(Some(fallback::request(post, body_with(count))));
+        }
+
+        loop {
+            let body = body_with(count);
             if count <= 1 || body.to_string().len() <= INCIDENTIO_BYTES_MAX {
-                return Ok(Some(request(group, &url, &body).bearer(&token)));
+                return Ok(Some(post.request(&body)));
             }
             count /= 2;
         }
     })
 }
 
-fn request(group: &Group<'_>, url: &str, body: &Value) -> Request {
-    let request = Request::raw(url, "application/json".to_owned(), body.to_string().into_bytes());
-    request.header("Idempotency-Key", group.delivery.key())
+/// A request, apart from its body.
+#[derive(Clone)]
+struct Post {
+    url: String,
+    token: String,
+    key: String,
+}
+
+impl Post {
+    fn request(&self, body: &Value) -> Request {
+        let request = Request::raw(&self.url, "application/json".to_owned(), body.to_string().into_bytes());
+        request.header("Idempotency-Key", self.key.clone()).bearer(&self.token)
+    }
 }
 
 fn alerts_max(s: &Settings<'_>) -> usize {

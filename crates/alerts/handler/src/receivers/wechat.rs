@@ -96,5 +96,5 @@ fn rules(token: Arc<Mutex<Option<String>>>) -> Rules {
             token.lock().take();
         }
     };
-    Rules { serial: false, revise: Box::new(revise) }
+    Rules { revise: Box::new(revise), ..Rules::default() }
 }

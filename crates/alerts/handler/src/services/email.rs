@@ -4,6 +4,7 @@ use crate::charts::{Charts, FILE_NAME, MEDIA_TYPE, log_refusal};
 use crate::destination::Destination;
 use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
 use crate::links::LABEL;
+use crate::mail::addresses::mailbox;
 use crate::mail::{Pool, Rejections};
 use crate::markup::Markup;
 use crate::web::{FAILED, clip};
@@ -147,8 +148,7 @@ fn outcome(reached: Vec<String>, refused: Rejections) -> Result<(), DeliveryErro
 
 impl Mail {
     fn sender(&self) -> Result<Mailbox, DeliveryError> {
-        self.from
-            .parse()
+        mailbox(&self.from)
             .map_err(|error| DeliveryError::permanent(FAILED, format!("the sender {:?}: {error}", self.from)))
     }
 
@@ -157,7 +157,7 @@ impl Mail {
         let mut receivers = Vec::new();
         let mut wrong = Vec::new();
         for address in &self.to {
-            match address.parse::<Mailbox>() {
+            match mailbox(address) {
                 Ok(receiver) => receivers.push(receiver),
                 Err(error) => wrong.push(format!("{address:?}: {error}")),
             }

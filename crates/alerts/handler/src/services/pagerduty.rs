@@ -111,7 +111,7 @@ pub(crate) fn rules(version: Version) -> Rules {
             error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);
         }
     };
-    Rules { serial: false, revise: Box::new(revise) }
+    Rules { revise: Box::new(revise), ..Rules::default() }
 }
 
 /// PagerDuty requires a severity in recoveries too.

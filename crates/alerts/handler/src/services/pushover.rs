@@ -40,7 +40,7 @@ impl Message {
 }
 
 pub(crate) fn rules() -> Rules {
-    Rules { serial: true, revise: Box::new(revise) }
+    Rules { serial: true, revise: Box::new(revise), ..Rules::default() }
 }
 
 fn revise(status: u16, response: &Value, error: &mut DeliveryError) {

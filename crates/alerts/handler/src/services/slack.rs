@@ -113,7 +113,7 @@ pub(crate) fn rules(has_other_channel: bool) -> Rules {
             error.cause = FailureCause::Content;
         }
     };
-    Rules { serial: false, revise: Box::new(revise) }
+    Rules { revise: Box::new(revise), ..Rules::default() }
 }
 
 /// `chat.postMessage` responds with 200 even after an error.

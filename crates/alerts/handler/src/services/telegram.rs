@@ -1,7 +1,10 @@
 //! Telegram: a message by the bot API.
 
+use crate::DeliveryError;
+use crate::http::rejected;
 use crate::markup::Markup;
-use crate::web::Request;
+use crate::web::{FAILED, Request, error_message};
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 /// The longest message that Telegram accepts.
@@ -25,6 +28,16 @@ impl Message {
     pub fn request(&self, url: &str) -> Request {
         Request::json(format!("{url}/sendMessage"), &json!(self)).or_with_chart(send_photo)
     }
+}
+
+/// A proxy may pass on Telegram's error with the status 200.
+pub(crate) fn refusal(response: &Value) -> Option<DeliveryError> {
+    if response["ok"] != false {
+        return None;
+    }
+    let code = response["error_code"].as_u64().and_then(|code| u16::try_from(code).ok());
+    let status = code.and_then(|code| StatusCode::from_u16(code).ok()).unwrap_or(StatusCode::BAD_GATEWAY);
+    Some(rejected(status, FAILED, error_message(response, b"unknown error")))
 }
 
 pub(crate) fn markup(parse_mode: &str) -> Option<Markup> {

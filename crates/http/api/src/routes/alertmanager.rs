@@ -50,11 +50,12 @@ pub async fn status(call: Call) -> Reply {
     let catalog = engine.catalog();
     let members = catalog.members().map(|member| json!({"name": &*member.name, "address": member.gossip}));
 
-    // JSON is YAML as well.
-    let original = catalog
-        .routes()
-        .map(|routes| format!("{:#}\n", routing::secrets::for_alertmanager(&routes.document)));
-    let original = original.unwrap_or_default();
+    // JSON is YAML as well. Grafana requires a root route, even where there is no routing tree.
+    let original = match catalog.routes() {
+        Some(routes) => routing::secrets::for_alertmanager(&routes.document),
+        None => json!({"route": {"receiver": "none"}, "receivers": [{"name": "none"}]}),
+    };
+    let original = format!("{original:#}\n");
     let peers = members.collect::<Vec<Value>>();
     let uptime = i64::try_from(engine.stats().uptime.as_nanos()).unwrap_or(0);
 
