@@ -1,5 +1,6 @@
 //! Finds the `sideload` node from which an alert node gets a threshold.
 
+use catalog::tables::Table;
 use model::{Level, TagSet};
 use pipeline::Task;
 use pipeline::nodes::sideload::SideloadDefinition;
@@ -25,8 +26,9 @@ impl LoadedThreshold<'_> {
 
     /// The rows in which it is sought for a group, in order. The node also sees the tags that the alert is not grouped by, so it
     /// may look in others.
-    pub fn rows(&self, group: &TagSet) -> Vec<String> {
-        let mut rows = self.sideload.places(group);
+    pub fn rows(&self, group: &TagSet, table: Option<&Table>) -> Vec<String> {
+        let names = table.into_iter().flat_map(Table::keys).map(String::as_str);
+        let mut rows = self.sideload.places(names)(group);
         rows.dedup();
         rows
     }

@@ -171,9 +171,7 @@ fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
     let mut sources: BTreeMap<Key, Vec<String>> = BTreeMap::new();
     for (name, named) in influxdbs.iter() {
         let Some(settings) = &named.subscriptions else { continue };
-        let is_selected =
-            |(db, rp): &&Key| influx::is_selected(&settings.included, &settings.excluded, db, rp);
-        for key in read.iter().filter(is_selected) {
+        for key in read.iter().filter(|(db, rp)| settings.selects(db, rp)) {
             sources.entry(key.clone()).or_default().push(name.clone());
         }
     }

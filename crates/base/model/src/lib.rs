@@ -3,6 +3,7 @@
 
 pub mod codec;
 pub mod column;
+pub mod ended;
 pub mod event;
 #[cfg(test)]
 mod golden;

@@ -67,6 +67,17 @@ pub struct SourceRun {
 }
 
 impl SourceRun {
+    /// The points at some rows, in ascending order.
+    pub fn gather(&self, rows: &[u32]) -> SourceRun {
+        SourceRun {
+            origin: self.origin.clone(),
+            times: rows.iter().map(|&row| self.times[row as usize]).collect(),
+            series: rows.iter().map(|&row| self.series[row as usize]).collect(),
+            ordinals: rows.iter().map(|&row| self.ordinals[row as usize]).collect(),
+            fields: self.fields.iter().map(|(name, column)| (name.clone(), column.gather(rows))).collect(),
+        }
+    }
+
     fn slice(&self, from: usize, to: usize) -> SourceRun {
         let fields = self.fields.iter().map(|(name, column)| (name.clone(), column.slice(from, to)));
         SourceRun {

@@ -146,11 +146,12 @@ fn ingress(accepted: Vec<Ingress>) -> Vec<Stat> {
 
 /// Counters of an input beside `/write`, with the names that Kapacitor has for `udp`.
 fn input(input: &InputView) -> Stat {
-    let [overflowed, dropped, unreadable, unwritten, without_memory] = input.lost.map(|(_, count)| count);
+    let [overflowed, dropped, unreadable, unwritten, without_memory, infinite] =
+        input.lost.map(|(_, count)| count);
     let tags = [("bind", input.address.clone()), ("protocol", input.protocol.to_owned())];
     Stat::new(input.kind, tags)
         .with("points_rx", input.points)
-        .with("points_parse_fail", unreadable)
+        .with("points_parse_fail", unreadable + infinite)
         .with("tx_fail", overflowed + dropped + unwritten + without_memory)
 }
 

@@ -47,9 +47,9 @@ fn form(catalog: &Catalog, task: &Task, entry: &GroupSummary) -> Option<Form> {
     let loaded: Vec<_> = levels.filter(|(_, loaded)| loaded.table.is_some()).collect();
     let (_, first) = loaded.first()?;
     let name = first.table?;
-    let rows = first.rows(&entry.group.tags);
-
     let table = catalog.tables().get(name);
+    let rows = first.rows(&entry.group.tags, table.map(|table| &**table));
+
     let mut fields = Vec::new();
     for (level, threshold) in loaded.iter().filter(|(_, other)| std::ptr::eq(other.sideload, first.sideload))
     {

@@ -104,6 +104,8 @@ pub struct ConversionStats {
     pub bytes: usize,
     /// Values that did not become part of a point, including rejected ones.
     pub dropped: u64,
+    /// Those of the dropped values that are infinite.
+    pub infinite: u64,
     /// Rejected points, which should be reported to the sender.
     pub rejected: u64,
     /// Why the first of them was rejected.
@@ -115,10 +117,14 @@ pub struct ConversionStats {
 /// Receives line protocol.
 type Sink<'s> = &'s mut dyn FnMut(&[u8]);
 
+/// Gets the measurement of a point, its series as line protocol, and its time. Returns false to skip the point.
+type Filter<'s> = &'s mut dyn FnMut(&str, &[u8], Option<i64>) -> bool;
+
 /// Passes points on as line protocol, in chunks that end with a line.
 pub struct Lines<'s> {
     /// Without it the points are only measured.
     sink: Option<Sink<'s>>,
+    filter: Option<Filter<'s>>,
     text: Vec<u8>,
     bytes_max: usize,
     written: ConversionStats,
@@ -127,12 +133,16 @@ pub struct Lines<'s> {
 impl<'s> Lines<'s> {
     /// A few bytes of input can stand for many points with long names. So the memory that they take is bounded.
     pub fn new(bytes_max: usize, sink: Sink<'s>) -> Lines<'s> {
-        Lines { sink: Some(sink), text: Vec::new(), bytes_max, written: ConversionStats::default() }
+        Lines { sink: Some(sink), ..Lines::measure(bytes_max) }
     }
 
     /// Measures the points in [`ConversionStats::bytes`] without writing them.
     pub fn measure(bytes_max: usize) -> Lines<'s> {
-        Lines { sink: None, text: Vec::new(), bytes_max, written: ConversionStats::default() }
+        Lines { sink: None, filter: None, text: Vec::new(), bytes_max, written: ConversionStats::default() }
+    }
+
+    pub fn filtered(self, filter: Filter<'s>) -> Lines<'s> {
+        Lines { filter: Some(filter), ..self }
     }
 
     /// Writes a point, or leaves it out as [`Self::try_point`] does and counts it.
@@ -142,6 +152,9 @@ impl<'s> Lines<'s> {
         fields: &[(&str, Value)],
         time: Option<i64>,
     ) -> Result<(), Error> {
+        if matches!(fields, [(_, Value::Float(value))] if value.is_infinite()) {
+            self.written.infinite += 1;
+        }
         let written = self.try_point(series, fields, time);
         self.or_reject(written)
     }
@@ -195,6 +208,11 @@ impl<'s> Lines<'s> {
             return Err(too_long(measurement));
         }
 
+        if self.filter.as_mut().is_some_and(|filter| !filter(measurement, &self.text[start..], time)) {
+            self.text.truncate(start);
+            return Ok(());
+        }
+
         let mut separator = b' ';
         for (field, value) in fields {
             self.text.push(separator);
@@ -234,6 +252,19 @@ impl<'s> Lines<'s> {
     /// Counts values that do not become part of a point.
     pub fn drop_values(&mut self, count: u64) {
         self.written.dropped += count;
+    }
+
+    pub(crate) fn drop_infinite(&mut self) {
+        self.written.dropped += 1;
+        self.written.infinite += 1;
+    }
+
+    /// Writes a [marker](model::ended), which does not count as a point.
+    pub(crate) fn marker(&mut self, series: &mut Series<'_>, value: i64, time: i64) -> Result<(), Error> {
+        let points = self.written.points;
+        let written = self.try_point(series, &[(model::ended::FIELD, Value::Int(value))], Some(time));
+        self.written.points = points;
+        written
     }
 
     /// Passes on the result of one point, but leaves the point out if it was rejected.

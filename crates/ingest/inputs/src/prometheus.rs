@@ -29,18 +29,24 @@ impl Format {
     }
 }
 
+/// How the samples of one scrape become points.
+#[derive(Clone, Copy, Default)]
+pub struct Options<'a> {
+    /// The labels of the target. One without a value only reserves its name.
+    pub target: &'a [(String, String)],
+    /// A sample's label replaces the target's. Otherwise it becomes `exported_NAME`.
+    pub honor_labels: bool,
+    /// All samples get the time of the scrape, not only those without a timestamp.
+    pub ignore_timestamps: bool,
+    pub relabel: Option<Relabel<'a>>,
+    /// The time of the scrape.
+    pub now: i64,
+}
+
 /// Reads the response of a target. Points are those of Kapacitor's scraper: the metric's name is the measurement, all
-/// labels are tags (`__name__` too), the field is `value`. `target` has the labels of the target; a metric's own label of
-/// the same name becomes `exported_NAME`. `now` is the time of samples without one. A `NaN` sample means that there is no
-/// current value, and becomes no point. Returns the number of samples before relabelling.
-pub fn scrape(
-    text: &str,
-    format: Format,
-    target: &[(String, String)],
-    relabel: Option<Relabel<'_>>,
-    now: i64,
-    lines: &mut Lines<'_>,
-) -> Result<u64, Error> {
+/// labels are tags (`__name__` too), the field is `value`. A `NaN` sample means that there is no current value, and becomes
+/// no point. Returns the number of samples before relabelling.
+pub fn scrape(text: &str, format: Format, options: Options<'_>, lines: &mut Lines<'_>) -> Result<u64, Error> {
     let mut samples = 0;
     let mut rest = text;
     while let Some((line, after)) = next_line(rest) {
@@ -54,7 +60,7 @@ pub fn scrape(
         }
 
         let sample = Sample { line, rest: line };
-        sample.write(format, target, relabel, now, lines)?;
+        sample.write(format, options, lines)?;
         samples += 1;
     }
 
@@ -62,6 +68,22 @@ pub fn scrape(
         Format::Text => Ok(samples),
         Format::OpenMetrics => Err(Error::new("the metrics are incomplete: the last line is not `# EOF`")),
     }
+}
+
+/// Adds labels with the prefix `exported_`, which is repeated until the name is free. As in Prometheus, short names
+/// choose first.
+fn export<'a>(
+    labels: BTreeMap<(usize, Cow<'a, str>), Cow<'a, str>>,
+    series: &mut Series<'a>,
+) -> Result<(), Error> {
+    for ((_, name), value) in labels.into_iter().filter(|(_, value)| !value.is_empty()) {
+        let mut name = format!("exported_{name}");
+        while series.tags.iter().any(|(taken, value)| taken == name && !value.is_empty()) {
+            name.insert_str(0, "exported_");
+        }
+        series.tag(name, value)?;
+    }
+    Ok(())
 }
 
 fn next_line(text: &str) -> Option<(&str, &str)> {
@@ -75,14 +97,8 @@ struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
-    fn write(
-        mut self,
-        format: Format,
-        target: &'a [(String, String)],
-        relabel: Option<Relabel<'_>>,
-        now: i64,
-        lines: &mut Lines<'_>,
-    ) -> Result<(), Error> {
+    fn write(mut self, format: Format, options: Options<'a>, lines: &mut Lines<'_>) -> Result<(), Error> {
+        let Options { target, honor_labels, ignore_timestamps, relabel, now } = options;
         let mut series = Series::default();
         for (key, value) in target {
             series.tag(&**key, &**value)?;
@@ -94,7 +110,8 @@ impl<'a> Sample<'a> {
 
         self.skip_space();
         if self.consume('{') {
-            self.labels(target, &mut series)?;
+            // Of two tags with one name, the last counts.
+            self.labels(if honor_labels { &[] } else { target }, &mut series)?;
         }
         if series.measurement.is_empty() {
             return Err(self.error("the metric has no name"));
@@ -106,6 +123,7 @@ impl<'a> Sample<'a> {
         let time = match self.word() {
             // An exemplar follows.
             "" | "#" => now,
+            _ if ignore_timestamps => now,
             time if format == Format::OpenMetrics => {
                 seconds(time).ok_or_else(|| self.error("invalid timestamp"))?
             }
@@ -138,12 +156,14 @@ impl<'a> Sample<'a> {
         }
     }
 
-    /// Reads labels up to the closing brace. A name in quotes without a value is that of the metric.
-    fn labels(&mut self, target: &[(String, String)], series: &mut Series<'a>) -> Result<(), Error> {
+    /// Reads labels up to the closing brace. A name in quotes without a value is that of the metric. Labels whose
+    /// names are `reserved` are renamed.
+    fn labels(&mut self, reserved: &[(String, String)], series: &mut Series<'a>) -> Result<(), Error> {
+        let mut colliding = BTreeMap::new();
         loop {
             self.skip_space();
             if self.consume('}') {
-                return Ok(());
+                return export(colliding, series);
             }
 
             let is_quoted = self.rest.starts_with('"');
@@ -154,9 +174,11 @@ impl<'a> Sample<'a> {
             if self.consume('=') {
                 self.skip_space();
                 let value = self.quoted()?;
-                let is_taken = target.iter().any(|(key, _)| *key == name);
-                let name = if is_taken { format!("exported_{name}").into() } else { name };
-                series.tag(name, value)?;
+                if reserved.iter().any(|(key, _)| *key == name) {
+                    colliding.insert((name.len(), name), value);
+                } else {
+                    series.tag(name, value)?;
+                }
             } else if is_quoted && series.measurement.is_empty() {
                 series.measurement = name;
             } else {

@@ -2,7 +2,9 @@
 
 use crate::protobuf::{Message, Wire, text, varints};
 use crate::{Error, Lines, NANOS_PER_MILLI, Series, Value};
+use model::ended::{self, Measurements};
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Measurement of series without a name.
 const NAMELESS: &str = "prom_metric_not_specified";
@@ -12,6 +14,26 @@ const NAME: &str = "__name__";
 /// Most symbols in a request of version 2.
 const SYMBOLS_MAX: usize = 1_000_000;
 
+/// The NaN with which Prometheus marks a series as stale.
+const STALE: u64 = 0x7ff0_0000_0000_0002;
+
+/// What a request says about series that may have ended.
+#[derive(Debug, Default)]
+pub struct Staleness {
+    /// The times of samples of `up` that are 0. A stale marker with such a time only means that a scrape has failed.
+    pub failed_scrapes: BTreeSet<i64>,
+    /// The [markers](model::ended) that would confirm the stale markers, as line protocol, by their time.
+    pub confirmations: BTreeMap<i64, Vec<u8>>,
+}
+
+/// The outcome of a request.
+#[derive(Debug, Default)]
+pub struct Received {
+    /// With those that are rejected.
+    pub samples: u64,
+    pub staleness: Staleness,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
     V1,
@@ -20,15 +42,15 @@ enum Version {
 
 /// Reads an unpacked request of version 1 (`prometheus.WriteRequest`). Points are those of InfluxDB 1.8's
 /// `/api/v1/prom/write`: the metric's name is the measurement, all labels are tags (`__name__` too), the field is `value`.
-/// Returns the number of samples, with those that are rejected; native histograms and infinite samples are dropped.
-pub fn v1(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
-    let mut count = 0;
+/// Native histograms and infinite samples are dropped, and so are stale markers outside the `watched` measurements.
+pub fn v1(body: &[u8], watched: &Measurements, lines: &mut Lines<'_>) -> Result<Received, Error> {
+    let mut request = Request { version: Version::V1, watched, received: Received::default() };
     for field in Message(body) {
         if let (1, Wire::Bytes(timeseries)) = field? {
-            count += samples(timeseries, Version::V1, series(timeseries), lines)?;
+            request.samples(timeseries, series(timeseries), lines)?;
         }
     }
-    Ok(count)
+    Ok(request.received)
 }
 
 fn series(timeseries: &[u8]) -> Result<Series<'_>, Error> {
@@ -44,7 +66,7 @@ fn series(timeseries: &[u8]) -> Result<Series<'_>, Error> {
 
 /// Reads an unpacked request of version 2 (`io.prometheus.write.v2.Request`). Points are those of version 1, but native
 /// histograms and infinite samples are rejected and count as samples: this version forbids dropping data silently.
-pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
+pub fn v2(body: &[u8], watched: &Measurements, lines: &mut Lines<'_>) -> Result<Received, Error> {
     let mut symbols = Vec::new();
     for field in Message(body) {
         if let (4, Wire::Bytes(symbol)) = field? {
@@ -58,13 +80,13 @@ pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
         }
     }
 
-    let mut count = 0;
+    let mut request = Request { version: Version::V2, watched, received: Received::default() };
     for field in Message(body) {
         if let (5, Wire::Bytes(timeseries)) = field? {
-            count += samples(timeseries, Version::V2, Labels::series(timeseries, &symbols), lines)?;
+            request.samples(timeseries, Labels::series(timeseries, &symbols), lines)?;
         }
     }
-    Ok(count)
+    Ok(request.received)
 }
 
 /// Collects the labels of a series, which are numbers of symbols: name, value, name, value.
@@ -123,51 +145,86 @@ fn pair(message: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Error> {
     Ok(pair)
 }
 
-/// Writes the samples of a series and returns their number. A rejected series loses only its own samples.
-fn samples(
-    timeseries: &[u8],
+struct Request<'w> {
     version: Version,
-    mut series: Result<Series<'_>, Error>,
-    lines: &mut Lines<'_>,
-) -> Result<u64, Error> {
-    let mut count = 0;
-    for field in Message(timeseries) {
-        match field? {
-            (2, Wire::Bytes(message)) => {
-                let mut value = 0.0;
-                let mut time = 0;
-                for field in Message(message) {
-                    match field? {
-                        (1, Wire::Fixed64(bits)) => value = f64::from_bits(bits),
-                        (2, Wire::Varint(milliseconds)) => time = milliseconds.cast_signed(),
-                        _ => {}
-                    }
-                }
+    watched: &'w Measurements,
+    received: Received,
+}
 
-                count += 1;
-                let written = match &mut series {
-                    // A stale marker, or a quantile without observations. There is no value to lose.
-                    Ok(_) if value.is_nan() => Ok(()),
-                    Ok(_) if value.is_infinite() && version == Version::V1 => {
-                        lines.drop_values(1);
-                        Ok(())
-                    }
-                    Ok(series) => lines.point(
-                        series,
-                        &[("value", Value::Float(value))],
-                        Some(time.saturating_mul(NANOS_PER_MILLI)),
-                    ),
-                    Err(error) => Err(error.clone()),
-                };
-                lines.or_reject(written)?;
+impl Request<'_> {
+    /// Writes the samples of a series. A rejected series loses only its own samples.
+    fn samples(
+        &mut self,
+        timeseries: &[u8],
+        mut series: Result<Series<'_>, Error>,
+        lines: &mut Lines<'_>,
+    ) -> Result<(), Error> {
+        for field in Message(timeseries) {
+            match field? {
+                (2, Wire::Bytes(message)) => {
+                    let (value, time) = sample(message)?;
+                    self.received.samples += 1;
+                    let written = match &mut series {
+                        Ok(series) => self.write(series, value, time, lines),
+                        Err(error) => Err(error.clone()),
+                    };
+                    lines.or_reject(written)?;
+                }
+                (4, _) if self.version == Version::V1 => lines.drop_values(1),
+                (3, _) if self.version == Version::V2 => {
+                    self.received.samples += 1;
+                    lines
+                        .or_reject(Err(Error::Rejected("native histograms are not supported".to_owned())))?;
+                }
+                _ => {}
             }
-            (4, _) if version == Version::V1 => lines.drop_values(1),
-            (3, _) if version == Version::V2 => {
-                count += 1;
-                lines.or_reject(Err(Error::Rejected("native histograms are not supported".to_owned())))?;
-            }
+        }
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        series: &mut Series<'_>,
+        value: f64,
+        time: i64,
+        lines: &mut Lines<'_>,
+    ) -> Result<(), Error> {
+        let staleness = &mut self.received.staleness;
+        if value.to_bits() == STALE && self.watched.contains(&series.measurement) {
+            lines.marker(series, ended::SUSPECTED, time)?;
+
+            let mut keep = |line: &[u8]| staleness.confirmations.entry(time).or_default().extend(line);
+            let mut confirmation = Lines::new(usize::MAX, &mut keep);
+            confirmation.marker(series, ended::CONFIRMED, time)?;
+            confirmation.finish();
+        }
+
+        // A stale marker, or a quantile without observations. There is no value to lose.
+        if value.is_nan() {
+            return Ok(());
+        }
+        if value.is_infinite() && self.version == Version::V1 {
+            lines.drop_infinite();
+            return Ok(());
+        }
+
+        if value == 0.0 && series.measurement == "up" {
+            staleness.failed_scrapes.insert(time);
+        }
+        lines.point(series, &[("value", Value::Float(value))], Some(time))
+    }
+}
+
+/// The value of a sample, and its time in nanoseconds.
+fn sample(message: &[u8]) -> Result<(f64, i64), Error> {
+    let mut value = 0.0;
+    let mut time = 0;
+    for field in Message(message) {
+        match field? {
+            (1, Wire::Fixed64(bits)) => value = f64::from_bits(bits),
+            (2, Wire::Varint(milliseconds)) => time = milliseconds.cast_signed(),
             _ => {}
         }
     }
-    Ok(count)
+    Ok((value, time.saturating_mul(NANOS_PER_MILLI)))
 }

@@ -4,7 +4,7 @@
 use crate::encode;
 use inputs::collectd::{Reader, Security, Types, Users};
 use inputs::graphite::Templates;
-use inputs::prometheus::{Format, scrape};
+use inputs::prometheus::{Format, Options, scrape};
 use inputs::{ConversionStats, Error, Lines, opentsdb, otlp, remote_write};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -84,7 +84,14 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
         .filter_map(|label| label.split_once('='))
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
-    let scraped = |format| lines(|lines| scrape(input, format, &target, None, NOW, lines).map(drop));
+    let options = Options {
+        target: &target,
+        honor_labels: !setting(settings, "honor-labels").is_empty(),
+        ignore_timestamps: !setting(settings, "ignore-timestamps").is_empty(),
+        relabel: None,
+        now: NOW,
+    };
+    let scraped = |format| lines(|lines| scrape(input, format, options, lines).map(drop));
 
     let reader = otlp::Reader { scope_attributes: !setting(settings, "scope-attributes").is_empty() };
     match kind {
@@ -106,11 +113,11 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
         "openmetrics" => scraped(Format::OpenMetrics),
         "remote write 1" => {
             let body = encode::message("WriteRequest", input);
-            lines(|lines| remote_write::v1(&body, lines).map(drop))
+            lines(|lines| remote_write::v1(&body, &Default::default(), lines).map(drop))
         }
         "remote write 2" => {
             let body = encode::message("Request", input);
-            lines(|lines| remote_write::v2(&body, lines).map(drop))
+            lines(|lines| remote_write::v2(&body, &Default::default(), lines).map(drop))
         }
         "otlp" => {
             let of_json = lines(|lines| reader.json(input.as_bytes(), lines));

@@ -3,7 +3,7 @@
 use crate::encode;
 use inputs::collectd::{Reader, Types};
 use inputs::graphite::Templates;
-use inputs::prometheus::{Format, scrape};
+use inputs::prometheus::{Format, Options, scrape};
 use inputs::{EncodedBody, Error, Lines, Series, Value, opentsdb, otlp, remote_write};
 use line::{Builder, LANE_NONE, Limits, MORE_NONE, Parser, Precision, Router, SeriesIndex, Slot};
 use model::{Origin, TagSet};
@@ -75,8 +75,8 @@ fn try_all(bytes: &[u8]) {
     accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(bytes, lines));
     accepted(|lines| otlp::Reader { scope_attributes: true }.json(bytes, lines));
     accepted(|lines| opentsdb::points(bytes, lines).map(drop));
-    accepted(|lines| remote_write::v1(bytes, lines).map(drop));
-    accepted(|lines| remote_write::v2(bytes, lines).map(drop));
+    accepted(|lines| remote_write::v1(bytes, &Default::default(), lines).map(drop));
+    accepted(|lines| remote_write::v2(bytes, &Default::default(), lines).map(drop));
 
     let mut types = Types::default();
     types.add("t value:GAUGE:0:U");
@@ -84,8 +84,9 @@ fn try_all(bytes: &[u8]) {
     accepted(|lines| reader.packet(bytes, lines).map(drop));
 
     let text = String::from_utf8_lossy(bytes);
-    accepted(|lines| scrape(&text, Format::Text, &[("a".into(), "x".into())], None, 1, lines).map(drop));
-    accepted(|lines| scrape(&text, Format::OpenMetrics, &[], None, 1, lines).map(drop));
+    let options = Options { target: &[("a".into(), "x".into())], now: 1, ..Options::default() };
+    accepted(|lines| scrape(&text, Format::Text, options, lines).map(drop));
+    accepted(|lines| scrape(&text, Format::OpenMetrics, Options::default(), lines).map(drop));
 
     let templates =
         Templates::new(&["a.* host.measurement.field*".into()], "_", &[]).expect("a valid template");
@@ -161,7 +162,7 @@ fn undamaged_requests_have_points() {
     let otlp = encode::message("ExportMetricsServiceRequest", OTLP);
     assert_eq!(points(accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines))), 3);
     let remote = encode::message("WriteRequest", REMOTE);
-    assert_eq!(points(accepted(|lines| remote_write::v1(&remote, lines).map(drop))), 1);
+    assert_eq!(points(accepted(|lines| remote_write::v1(&remote, &Default::default(), lines).map(drop))), 1);
     let mut types = Types::default();
     types.add("t value:GAUGE:0:U");
     let reader = Reader { types, ..Reader::default() };
@@ -241,7 +242,10 @@ fn a_series_with_too_many_labels_costs_its_own_samples() {
     let mut text = Vec::new();
     let mut sink = |chunk: &[u8]| text.extend_from_slice(chunk);
     let mut lines = Lines::new(1 << 20, &mut sink);
-    assert_eq!(remote_write::v1(&body, &mut lines), Ok(6));
+    assert_eq!(
+        remote_write::v1(&body, &Default::default(), &mut lines).map(|received| received.samples),
+        Ok(6)
+    );
 
     let written = lines.finish();
     assert_eq!((written.points, written.rejected), (4, 2));

@@ -52,7 +52,7 @@ pub struct PortView {
     pub port: u16,
     pub points: u64,
     /// Lost datagrams by reason.
-    pub lost: [(&'static str, u64); 5],
+    pub lost: [(&'static str, u64); 6],
 }
 
 impl Drop for Port {

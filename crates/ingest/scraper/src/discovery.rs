@@ -12,16 +12,20 @@ mod gce;
 mod kubernetes;
 mod list;
 mod marathon;
+mod metadata;
 mod nerve;
 mod serverset;
 mod static_targets;
 mod triton;
 mod zookeeper;
 
+pub use metadata::Wanted;
+
 use config::Config;
 use futures::future::BoxFuture;
 use http_client::{SettingError, Tls};
 use list::List;
+use metadata::Supplied;
 use reqwest::{Client, RequestBuilder};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -67,24 +71,13 @@ impl AsRef<str> for Target {
     }
 }
 
-/// The metadata that a scraper needs of Kubernetes targets. Each includes those before it, and takes more memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Detail {
-    Addresses,
-    /// Of namespaces, pods, services and nodes.
-    Names,
-    /// For relabelling.
-    Labels,
-    /// Also for endpoints, which needs the permission to list services.
-    ServiceAnnotations,
-}
-
 pub type TargetsFuture = BoxFuture<'static, Result<Vec<Target>, String>>;
 
 /// A way to find targets, and its refresh interval.
 pub struct Discoverer {
     pub interval: Duration,
     pub find: Box<dyn Fn() -> TargetsFuture + Send + Sync>,
+    pub supplied: Supplied,
 }
 
 impl Discoverer {
@@ -101,7 +94,11 @@ impl Discoverer {
             let found = find(section.clone());
             Box::pin(async { Ok(found.await?.into_iter().map(Into::into).collect()) }) as TargetsFuture
         };
-        Discoverer { interval, find: Box::new(find) }
+        Discoverer { interval, find: Box::new(find), supplied: Supplied::default() }
+    }
+
+    fn supplying(self, supplied: Supplied) -> Discoverer {
+        Discoverer { supplied, ..self }
     }
 }
 
@@ -120,7 +117,7 @@ impl<E: Into<SettingError>> From<E> for DiscovererError {
 }
 
 /// The discoverer that a scraper names by the kind and id of its section.
-pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<Discoverer, DiscovererError> {
+pub fn find(config: &Config, service: &str, id: &str, wanted: Wanted) -> Result<Discoverer, DiscovererError> {
     macro_rules! section {
         ($name:ident) => {
             enabled_section(&config.$name, |section| (&section.id, section.enabled), service, id)?
@@ -128,14 +125,16 @@ pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<
     }
 
     Ok(match service {
-        "static-discovery" => static_targets::discoverer(section!(static_discovery)),
-        "file-discovery" => files::discoverer(section!(file_discovery)),
+        "static-discovery" => {
+            static_targets::discoverer(section!(static_discovery)).supplying(Supplied::any())
+        }
+        "file-discovery" => files::discoverer(section!(file_discovery), wanted),
         "dns" => dns::discoverer(section!(dns)),
         "azure" => azure::discoverer(section!(azure))?,
-        "ec2" => ec2::discoverer(section!(ec2))?,
+        "ec2" => ec2::discoverer(section!(ec2), wanted)?,
         "gce" => gce::discoverer(section!(gce))?,
-        "consul" => consul::discoverer(section!(consul))?,
-        "kubernetes" => kubernetes::discoverer(section!(kubernetes), detail)?,
+        "consul" => consul::discoverer(section!(consul), wanted)?,
+        "kubernetes" => kubernetes::discoverer(section!(kubernetes), wanted)?,
         "marathon" => marathon::discoverer(section!(marathon))?,
         "nerve" => nerve::discoverer(section!(nerve))?,
         "serverset" => serverset::discoverer(section!(serverset))?,
@@ -233,7 +232,7 @@ fn reason(body: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Detail, DiscovererError, NAME_BYTES_MAX, TARGETS_MAX, add, fake, find};
+    use super::{DiscovererError, NAME_BYTES_MAX, TARGETS_MAX, Wanted, add, fake, find};
     use config::Config;
     use config::tables::{Consul, Dns, Gce, Kubernetes, Marathon, Nerve, Triton};
 
@@ -334,7 +333,7 @@ mod tests {
             ("kubernetes", "service", "s.shop.svc:80"),
             ("kubernetes", "endpoints", "10.2.0.1:8080 10.2.0.2:8080"),
         ] {
-            let discoverer = find(&config, service, id, Detail::Addresses).expect("a discoverer");
+            let discoverer = find(&config, service, id, Wanted::default()).expect("a discoverer");
             let found = (discoverer.find)().await.expect("targets");
             let found: Vec<String> = found.into_iter().map(|target| target.address).collect();
             assert_eq!(found.join(" "), expected, "{service} {id}");
@@ -348,13 +347,13 @@ mod tests {
             ("gopher", "x", "is unknown"),
             ("", "", "discoverer-service"),
         ] {
-            let refused = find(&config, service, id, Detail::Addresses).err();
+            let refused = find(&config, service, id, Wanted::default()).err();
             assert!(
                 matches!(refused, Some(DiscovererError::Invalid(error)) if error.to_string().contains(message)),
                 "{service}"
             );
         }
 
-        assert!(matches!(find(&config, "dns", "off", Detail::Addresses), Err(DiscovererError::Disabled)));
+        assert!(matches!(find(&config, "dns", "off", Wanted::default()), Err(DiscovererError::Disabled)));
     }
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The tags that `kubernetes-tags` adds, and the labels that they come from.
-const KUBERNETES_TAGS: [(&str, &str); 4] = [
+pub const KUBERNETES_TAGS: [(&str, &str); 4] = [
     ("namespace", "__meta_kubernetes_namespace"),
     ("pod", "__meta_kubernetes_pod_name"),
     ("service", "__meta_kubernetes_service_name"),

@@ -2,16 +2,19 @@
 
 use crate::discovery::{Discoverer, Target};
 use crate::endpoint::Endpoint;
+use crate::history::History;
 use crate::memory::{Memory, Share};
 use crate::relabel::{Labels, Rules};
+use crate::removed::{Destination, Histories, TargetId};
 use config::tables::Scraper;
 use engine::Engine;
 use engine::targets::Scrape;
 use files::SettingError;
 use http_client::Tls;
-use inputs::prometheus::{Format, Relabel, scrape};
+use inputs::prometheus::{Format, Options, Relabel, scrape};
 use inputs::{Lines, Series, Value};
 use line::Precision;
+use parking_lot::Mutex;
 use reqwest::Client;
 use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE};
 use std::borrow::Cow;
@@ -34,12 +37,13 @@ const LINES_BYTES_MAX: usize = 512 << 20;
 const FORMATS: &str = "text/plain;version=0.0.4,application/openmetrics-text;version=1.0.0;q=0.5,*/*;q=0.1";
 
 pub struct Job {
-    section: Scraper,
-    client: Client,
-    rules: Rules,
-    metric_rules: Rules,
-    engine: Weak<Engine>,
-    memory: Arc<Memory>,
+    pub section: Scraper,
+    pub client: Client,
+    pub rules: Arc<Rules>,
+    pub metric_rules: Rules,
+    pub engine: Weak<Engine>,
+    pub memory: Arc<Memory>,
+    pub histories: Arc<Histories>,
 }
 
 /// The client for the targets of a scraper.
@@ -54,25 +58,16 @@ pub fn client(section: &Scraper) -> Result<Client, SettingError> {
     http_client::get_client(&tls, &section.proxy_url)
 }
 
-impl Job {
-    pub fn new(
-        section: Scraper,
-        client: Client,
-        rules: Rules,
-        metric_rules: Rules,
-        engine: &Weak<Engine>,
-        memory: &Arc<Memory>,
-    ) -> Job {
-        Job { section, client, rules, metric_rules, engine: engine.clone(), memory: memory.clone() }
-    }
-}
-
 /// Looks for targets until the engine is gone.
 pub async fn run(job: Arc<Job>, discoverer: Discoverer) {
     let mut scraped = ActiveTargets::default();
+    let mut discovering = Some(job.histories.discovering(&job.section.name));
     while job.engine.strong_count() > 0 {
         match (discoverer.find)().await {
-            Ok(targets) => scraped.update(&job, targets),
+            Ok(targets) => {
+                scraped.update(&job, targets);
+                drop(discovering.take());
+            }
             // The known targets are still scraped.
             Err(error) => tracing::warn!(scraper = job.section.name, error, "cannot discover targets"),
         }
@@ -158,6 +153,13 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         labels.push(("job".to_owned(), String::new()));
     }
 
+    let Scraper { name, db, rp, .. } = &job.section;
+    let history = job.histories.of(TargetId {
+        destination: Destination { db: db.clone(), rp: rp.clone(), tags: endpoint.tags.clone() },
+        scraper: name.clone(),
+        url: endpoint.url().map(String::from).unwrap_or_default(),
+    });
+
     let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };
     loop {
         ticks.tick().await;
@@ -171,12 +173,13 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         drop(engine);
         if !is_own {
             *result.lock() = None;
+            *history.lock() = History::default();
             continue;
         }
 
         let time = engine::clock::wall();
         let begun = Instant::now();
-        let error = job.scrape(&endpoint, &labels).await.err().unwrap_or_default();
+        let error = job.scrape(&endpoint, &labels, &history).await.err().unwrap_or_default();
         if !error.is_empty() {
             let instance = endpoint.tags.get("instance");
             tracing::warn!(scraper = job.section.name, instance, error, "cannot scrape a target");
@@ -225,7 +228,12 @@ impl Job {
     }
 
     /// Scrapes a target, and writes its samples and the metrics about the scrape.
-    async fn scrape(&self, endpoint: &Endpoint, labels: &[(String, String)]) -> Result<(), String> {
+    async fn scrape(
+        &self,
+        endpoint: &Endpoint,
+        labels: &[(String, String)],
+        history: &Mutex<History>,
+    ) -> Result<(), String> {
         let begun = Instant::now();
         let now = engine::clock::wall();
         let limit = endpoint.timeout;
@@ -252,14 +260,14 @@ impl Job {
                 let body = files::to_utf8(body).unwrap_or(Cow::Borrowed(body));
                 let text =
                     self.without_long_lines(String::from_utf8_lossy(&body), &endpoint.address, &engine);
-                self.write(&engine, labels, now, took, Some((*format, &text))).await
+                self.write(&engine, (labels, history), now, took, Some((*format, &text))).await
             }
             Err(_) => Ok(()),
         };
 
         let outcome = response.map(drop).and(written);
         if outcome.is_err() {
-            self.write(&engine, labels, now, took, None).await?;
+            self.write(&engine, (labels, history), now, took, None).await?;
         }
         outcome
     }
@@ -324,16 +332,25 @@ impl Job {
     async fn write(
         &self,
         engine: &Engine,
-        labels: &[(String, String)],
+        (labels, history): (&[(String, String)], &Mutex<History>),
         now: i64,
         took: f64,
         response: Option<(Format, &str)>,
     ) -> Result<(), String> {
-        let mut write = engine.write(&self.section.db, &self.section.rp, Precision::Nano);
+        let Scraper { db, rp, honor_labels, honor_timestamps, .. } = &self.section;
+        let watched = engine.expiring_measurements();
+        let mut write = engine.write(db, rp, Precision::Nano);
         write.set_client(engine::Client::new(labels, None));
+
         let parse = || {
+            let mut history = history.lock();
+            let mut current = history.begin(&watched, now);
+            let mut is_new = |name: &str, series: &[u8], time: Option<i64>| {
+                current.is_new(name, series, time.unwrap_or(now))
+            };
             let mut sink = |chunk: &[u8]| write.feed(chunk);
-            let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);
+            let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink).filtered(&mut is_new);
+
             let kept = Cell::new(0_u64);
             let relabel: Relabel<'_> = &|labels: &mut Labels| {
                 let is_kept = self.metric_rules.apply(labels) && !labels.is_empty();
@@ -341,8 +358,15 @@ impl Job {
                 is_kept
             };
             let relabel = (!self.metric_rules.is_empty()).then_some(relabel);
+            let options = Options {
+                target: labels,
+                honor_labels: *honor_labels,
+                ignore_timestamps: !honor_timestamps,
+                relabel,
+                now,
+            };
             let samples = match response {
-                Some((format, text)) => scrape(text, format, labels, relabel, now, &mut lines)?,
+                Some((format, text)) => scrape(text, format, options, &mut lines)?,
                 None => 0,
             };
 
@@ -360,12 +384,18 @@ impl Job {
                 lines.point(&mut series, &[("value", Value::Float(value))], Some(now))?;
             }
 
-            Ok::<_, inputs::Error>(lines.finish())
+            Ok::<_, inputs::Error>((lines.finish(), current.timestamps()))
         };
-        let written = tokio::task::block_in_place(parse).map_err(|error| error.to_string())?;
+        let (written, timestamps) = tokio::task::block_in_place(parse).map_err(|error| error.to_string())?;
 
         write.finish().await.map_err(|error| error.to_string())?;
-        engine.inputs.count("scraper", written.points, written.dropped);
+        if response.is_some() {
+            let markers = history.lock().succeed(timestamps, now);
+            engine.write_markers((db, rp), &markers).await;
+        }
+
+        engine.inputs.count("scraper", written.points, written.dropped - written.infinite);
+        engine.inputs.count_infinite("scraper", written.infinite);
         if written.rejected > 0 {
             let instance = labels.iter().find(|(name, _)| name == "instance").map(|(_, value)| value);
             tracing::warn!(
@@ -391,10 +421,11 @@ mod tests {
         Arc::new(Job {
             section,
             client,
-            rules: Rules::default(),
+            rules: Arc::default(),
             metric_rules: Rules::default(),
             engine: Weak::new(),
             memory,
+            histories: Arc::default(),
         })
     }
 

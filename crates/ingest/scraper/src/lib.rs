@@ -4,19 +4,22 @@
 
 mod discovery;
 mod endpoint;
+mod history;
 mod job;
 mod memory;
 mod relabel;
+mod removed;
 
 use config::Config;
 use config::tables::Scraper;
-use discovery::{Detail, Discoverer, DiscovererError};
+use discovery::{Discoverer, DiscovererError, Wanted};
 use engine::Engine;
 use files::SettingError;
 use job::Job;
 use limits::process;
 use memory::Memory;
 use relabel::Rules;
+use removed::Histories;
 use reqwest::Client;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -27,7 +30,7 @@ use tokio::task::{AbortHandle, JoinSet};
 struct PreparedScraper {
     section: Scraper,
     client: Client,
-    rules: Rules,
+    rules: Arc<Rules>,
     metric_rules: Rules,
     /// `None` if its section is disabled.
     discoverer: Option<Discoverer>,
@@ -50,21 +53,12 @@ fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, Settin
 }
 
 fn prepare_parts(config: &Config, section: &Scraper) -> Result<PreparedScraper, SettingError> {
-    let rules = Rules::parse("relabel-configs", &section.relabel_configs)?;
+    let rules = Arc::new(Rules::parse("relabel-configs", &section.relabel_configs)?);
     let metric_rules = Rules::parse("metric-relabel-configs", &section.metric_relabel_configs)?;
 
-    let detail = if rules.mention("__meta_kubernetes_service_annotation") {
-        Detail::ServiceAnnotations
-    } else if !rules.is_empty() {
-        Detail::Labels
-    } else if section.kubernetes_tags {
-        Detail::Names
-    } else {
-        Detail::Addresses
-    };
-
+    let wanted = Wanted { rules: rules.clone(), kubernetes_tags: section.kubernetes_tags };
     let discoverer =
-        match discovery::find(config, &section.discoverer_service, &section.discoverer_id, detail) {
+        match discovery::find(config, &section.discoverer_service, &section.discoverer_id, wanted) {
             Ok(discoverer) => Some(discoverer),
             Err(DiscovererError::Disabled) => None,
             Err(DiscovererError::Invalid(error)) => return Err(error),
@@ -90,6 +84,9 @@ pub fn start(engine: &Arc<Engine>, response_bytes_max: u64) {
 async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, memory: Arc<Memory>) {
     let mut running: BTreeMap<String, AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
+    let histories = Arc::new(Histories::default());
+    tasks.spawn(removed::end_removed(histories.clone(), engine.clone()));
+
     loop {
         let config = configuration.borrow_and_update().clone();
         // Scrapers whose settings are unchanged keep running.
@@ -119,7 +116,23 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
                     metric_rules,
                     discoverer: Some(discoverer),
                 }) => {
-                    let job = Job::new(section, client, rules, metric_rules, &engine, &memory);
+                    for label in discoverer.supplied.missing(&rules) {
+                        tracing::warn!(
+                            scraper = name,
+                            label,
+                            "relabel-configs reads a label that [[{service}]] never supplies"
+                        );
+                    }
+
+                    let job = Job {
+                        section,
+                        client,
+                        rules,
+                        metric_rules,
+                        engine: engine.clone(),
+                        memory: memory.clone(),
+                        histories: histories.clone(),
+                    };
                     running.insert(settings, tasks.spawn(job::run(Arc::new(job), discoverer)));
                 }
                 Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is disabled"),

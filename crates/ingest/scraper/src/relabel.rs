@@ -102,6 +102,21 @@ impl Rules {
         names.any(|name| name.contains(prefix))
     }
 
+    /// True if a rule reads or copies the label.
+    pub fn read(&self, label: &str) -> bool {
+        self.0.iter().any(|(rule, regex)| match rule.action {
+            Action::LabelMap => regex.is_match(label),
+            Action::KeepEqual | Action::DropEqual if rule.target_label == label => true,
+            _ => rule.source_labels.iter().any(|source| source == label),
+        })
+    }
+
+    /// The source labels that no rule sets.
+    pub fn inputs(&self) -> impl Iterator<Item = &str> {
+        let sources = self.0.iter().flat_map(|(rule, _)| &rule.source_labels).map(String::as_str);
+        sources.filter(|source| self.0.iter().all(|(rule, _)| rule.target_label != *source))
+    }
+
     /// Returns false if the target or sample is dropped.
     pub fn apply(&self, labels: &mut Labels) -> bool {
         self.0.iter().all(|(rule, regex)| rule.apply(regex, labels))

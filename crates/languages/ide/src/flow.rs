@@ -149,6 +149,11 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
             shape.set("sum", float);
             shape.set("count", Some(Type::new(Ty::Int)));
         }
+        "histogramQuantile" => {
+            shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
+            shape.set("quantile", float);
+            shape.set("count", float);
+        }
         "stateCount" => shape.set(&name("state_count"), Some(Type::new(Ty::Int))),
         "stateDuration" => shape.set(&name("state_duration"), float),
         "alert" | "httpPost" => {

@@ -15,6 +15,8 @@ pub struct Counts {
     pub overflowed: AtomicU64,
     /// Datagrams and lines that cannot be read.
     pub unreadable: AtomicU64,
+    /// Samples whose value is infinite.
+    infinite: AtomicU64,
     /// Datagrams that could not be written.
     pub unwritten: AtomicU64,
     /// Scrape responses dropped for lack of memory.
@@ -29,13 +31,14 @@ impl Counts {
     }
 
     /// Numbers of lost datagrams and points, by reason. `dropped` is the number of datagrams that the kernel has dropped.
-    pub fn lost(&self, dropped: u64) -> [(&'static str, u64); 5] {
+    pub fn lost(&self, dropped: u64) -> [(&'static str, u64); 6] {
         [
             ("buffer of the system full", dropped),
             ("udp-buffer full", self.overflowed.load(Relaxed)),
             ("unreadable", self.unreadable.load(Relaxed)),
             ("not written", self.unwritten.load(Relaxed)),
             ("no memory", self.without_memory.load(Relaxed)),
+            ("infinite", self.infinite.load(Relaxed)),
         ]
     }
 
@@ -56,7 +59,7 @@ pub struct InputView {
     pub address: String,
     pub points: u64,
     /// Lost datagrams, lines, values or responses, by reason.
-    pub lost: [(&'static str, u64); 5],
+    pub lost: [(&'static str, u64); 6],
 }
 
 /// The counters of API routes and scrapers, by format.
@@ -82,6 +85,10 @@ impl Inputs {
         if !why.is_empty() && counts.may_warn() {
             tracing::warn!(input = kind, "rejected: {why}");
         }
+    }
+
+    pub fn count_infinite(&self, kind: &'static str, values: u64) {
+        self.counts(kind).infinite.fetch_add(values, Relaxed);
     }
 
     /// Counts a response that could not be read for lack of memory.

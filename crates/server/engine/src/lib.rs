@@ -8,6 +8,7 @@ mod builders;
 pub mod cluster_log;
 mod definitions;
 mod effect_requests;
+mod ended_series;
 mod ending;
 mod engine;
 mod error;

@@ -4,6 +4,7 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::Command;
 use catalog::tables::{Table, json};
+use member::table_rows::unused_rows;
 use pipeline::Task;
 use pipeline::nodes::sideload::SideloadDefinition;
 use serde_json::Value;
@@ -106,7 +107,16 @@ impl Engine {
         self.unread(name, |_| true)
     }
 
-    /// The same for the rows in which a task looks.
+    /// Warns about the rows that running tasks could read, but that apply to none of their series.
+    pub async fn unused_row_warnings(&self, name: &str) -> Vec<String> {
+        let unused = unused_rows(&self.host, &*self.membership, name).await;
+        let warning = |row| {
+            format!("the row {row:?} of the table {name:?} selects none of the series that have arrived")
+        };
+        unused.into_iter().take(WARNINGS_MAX).map(warning).collect()
+    }
+
+    /// As [`Self::table_warnings`], for the rows in which a task looks.
     pub(crate) fn unread_keys_of(&self, task: &Task) -> Vec<String> {
         let tables: BTreeSet<&str> = task.sideloads.iter().filter_map(|node| node.table()).collect();
         let of_table = |name| {

@@ -66,6 +66,8 @@ fn calls(samples: &mut Samples) {
     call::<crate::summaries::GetSummary>(samples, "GetSummary");
     call::<crate::summaries::watchers::GetWatchers>(samples, "GetWatchers");
     call::<crate::targets::GetTargets>(samples, "GetTargets");
+    call::<crate::targets::GetFailedScrapes>(samples, "GetFailedScrapes");
+    call::<crate::table_rows::GetRowUse>(samples, "GetRowUse");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");

@@ -43,6 +43,7 @@ pub mod shard_count;
 pub mod standalone;
 pub mod summaries;
 mod supervisor;
+pub mod table_rows;
 pub mod tap;
 pub mod targets;
 pub mod task_stats;

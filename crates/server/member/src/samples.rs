@@ -102,7 +102,8 @@ impl Arrivals {
         }
 
         let mut known = self.0.lock();
-        for run in builder.take().flat_map(|(_, runs)| runs) {
+        for mut run in builder.take().flat_map(|(_, runs)| runs) {
+            run.fields.retain(|(name, _)| **name != *model::ended::FIELD);
             let place = (db.clone(), rp.clone(), run.origin.name.clone());
             let has_capacity = known.len() < MEASUREMENTS_MAX || known.contains_key(&place);
             if has_capacity && place.2.len() <= NAME_BYTES_MAX {

@@ -230,3 +230,9 @@ pub struct Subscriptions {
     /// Interval at which subscriptions are synchronised with the databases.
     pub interval: Duration,
 }
+
+impl Subscriptions {
+    pub fn selects(&self, db: &str, rp: &str) -> bool {
+        influx::is_selected(&self.included, &self.excluded, db, rp)
+    }
+}

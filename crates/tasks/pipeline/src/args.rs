@@ -212,7 +212,8 @@ impl Args<'_> {
                 T::take(value).ok_or_else(|| {
                     let got = value.go_type();
                     let want = T::GO;
-                    self.wrong(format!("reflect: cannot use {got} as type {want} in Call"))
+                    let hint = unit_hint::<T>(value);
+                    self.wrong(format!("reflect: cannot use {got} as type {want} in Call{hint}"))
                 })
             })
             .collect()

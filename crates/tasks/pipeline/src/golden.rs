@@ -37,6 +37,7 @@ const NODES: &[(&str, &str)] = &[
     ("from", "STREAM"),
     ("groupBy", "STREAM|groupBy('host')"),
     ("groupBy of batches", "BATCH|groupBy('host')"),
+    ("histogramQuantile", "BATCH|histogramQuantile('v', 0.5)"),
     ("httpOut", "STREAM|httpOut('out')"),
     ("httpPost", "STREAM|httpPost('http://localhost/')"),
     ("httpPost with a code field", "STREAM|httpPost('http://localhost/').codeField('code')"),
@@ -171,6 +172,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<SavedTask>("checkpoint task");
     samples.postcard::<crate::observation::Observation>("checkpoint observation");
     samples.postcard::<query::progress::Progress>("trailer of query states");
+    samples.postcard::<Vec<Vec<String>>>("trailer of autoscale states");
     samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
     samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");
     samples

@@ -317,8 +317,13 @@ pub trait Node: Send + Sync + 'static {
         states.forget(group);
     }
 
-    /// Called before groups are dropped at the end of their TTL, if the task [needs it](crate::graph::Graph::resolves_on_expiry).
+    /// Called for groups whose TTL or whose series have ended, if the task [needs it](crate::graph::Graph::resolves_on_expiry).
     fn expire(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>, _groups: &[u32]) {}
+
+    /// The groups with a firing alert that [`Self::expire`] would resolve.
+    fn expiring(&self, _states: &States<Self::State>) -> Vec<u32> {
+        Vec::new()
+    }
 
     /// The events that the latest points of firing alerts would have given, if they were suppressed.
     fn latest(&self, _states: &States<Self::State>, _request: &LatestRequest<'_>) -> Vec<Event> {
@@ -462,6 +467,8 @@ pub trait AnyNode: Send + Sync {
 
     fn by_group(&self) -> bool;
 
+    fn expiring(&self, states: &dyn AnyStates) -> Vec<u32>;
+
     fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event>;
 
     fn live(&self, states: &dyn AnyStates, request: &LiveRequest<'_>) -> Vec<String>;
@@ -535,6 +542,11 @@ impl<N: Node> AnyNode for N {
         }
 
         Node::reshard(self, states, &mut to);
+    }
+
+    fn expiring(&self, states: &dyn AnyStates) -> Vec<u32> {
+        let states: &dyn Any = states;
+        Node::expiring(self, states.downcast_ref().expect("states that this node made"))
     }
 
     fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event> {

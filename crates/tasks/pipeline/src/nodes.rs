@@ -20,6 +20,7 @@ pub mod eval;
 pub mod flatten;
 pub mod from;
 pub mod group_by;
+pub mod histogram_quantile;
 pub mod http_out;
 pub mod http_post;
 pub mod increase;
@@ -68,6 +69,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &flatten::KIND,
         &from::KIND,
         &group_by::KIND,
+        &histogram_quantile::KIND,
         &http_out::KIND,
         &http_post::KIND,
         &increase::KIND,

@@ -1,4 +1,4 @@
-//! Whether an alert node can still report an alert that an earlier definition raised. In doubt, it can.
+//! What can reach an alert node: an alert that an earlier definition raised, or the points of a series. In doubt, they can.
 
 use crate::graph::GraphNode;
 use crate::group::{Group, GroupBy};
@@ -9,7 +9,7 @@ use crate::nodes::{barrier::Barrier, from, influxql, r#where::Where};
 use crate::task::{AlertTopics, compile_lambda};
 use crate::{Server, Task};
 use lambda::{Env, Lambda, TagScope};
-use model::TagSet;
+use model::{Origin, TagSet};
 use std::sync::Arc;
 
 /// Kinds of nodes that keep the measurement, form groups only by their declared grouping, and declare the tags that they change.
@@ -24,6 +24,7 @@ const PLAIN: &[&str] = &[
     "eval",
     "from",
     "groupBy",
+    "histogramQuantile",
     "httpOut",
     "increase",
     "linearRegression",
@@ -83,6 +84,11 @@ impl<'a> Reach<'a> {
         task.alerts.iter().map(|topics| Reach::new(task, topics)).collect()
     }
 
+    /// `None` unless the node is an alert node.
+    pub(crate) fn of_node(task: &'a Task, node: usize) -> Option<Reach<'a>> {
+        Reach::new(task, task.alerts.iter().find(|topics| *topics.node == *task.names[node])?)
+    }
+
     fn new(task: &'a Task, topics: &'a AlertTopics) -> Option<Reach<'a>> {
         let nodes = &task.graph.nodes;
         let node = task.names.iter().position(|name| **name == *topics.node)?;
@@ -122,6 +128,29 @@ impl<'a> Reach<'a> {
             && !self.above.iter().any(|(at, _)| deletes(*at))
     }
 
+    /// False below nodes that emit without new points, which would raise a resolved alert again.
+    pub(crate) fn ends_with_its_series(&self) -> bool {
+        !self.nodes_above().any(|node| matches!(node.kind.name, "barrier" | "stats"))
+    }
+
+    pub(crate) fn reads(&self, origin: &Origin) -> bool {
+        let is_above = |node: usize| self.above.iter().any(|(at, _)| *at == node);
+        self.task.sources.iter().any(|source| source.matches(origin) && is_above(source.node))
+    }
+
+    /// The tags that all series of a group certainly have.
+    pub(crate) fn source_tags(&self, group: &TagSet) -> TagSet {
+        let are_kept =
+            self.nodes_above().all(|node| is_plain(node) || KEEPING_TAGS.contains(&node.kind.name));
+        TagSet::new(
+            group.iter().filter(|(name, _)| are_kept && !self.rewritten.iter().any(|tag| tag == name)),
+        )
+    }
+
+    fn nodes_above(&self) -> impl Iterator<Item = &GraphNode> {
+        self.above.iter().map(|(at, _)| &self.task.graph.nodes[*at])
+    }
+
     fn id_depends_on_member(&self) -> bool {
         self.template.contains("ServerInfo")
     }
@@ -158,7 +187,7 @@ impl<'a> Reach<'a> {
     }
 
     /// Whether every path to the node drops the points with these tags.
-    fn is_filtered(&self, tags: &TagSet) -> bool {
+    pub(crate) fn is_filtered(&self, tags: &TagSet) -> bool {
         let rejects = |filter: &Lambda| {
             let result =
                 || filter.eval_bool(&TagScope { tags, time: 0 }, &mut Default::default(), &Env::utc(0));

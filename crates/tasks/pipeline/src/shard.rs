@@ -3,6 +3,7 @@
 
 mod backfill;
 pub mod checkpoint;
+mod ended;
 mod feed;
 mod forget;
 mod latest;
@@ -54,6 +55,7 @@ pub struct Shard {
     pub(crate) series: SeriesTable,
     /// By series. `None` if the shard keeps no summaries.
     arrivals: Option<Records<Activity>>,
+    ended: ended::EndedSeries,
     pub(crate) spaces: Vec<GroupTable>,
     /// Number of operators that use each space. 0 frees the slot.
     pub(crate) space_users: Vec<u32>,
@@ -88,6 +90,7 @@ impl Shard {
             shards,
             series: SeriesTable::default(),
             arrivals: None,
+            ended: ended::EndedSeries::default(),
             spaces: Vec::new(),
             space_users: Vec::new(),
             tasks: Tasks::new(number, shards),

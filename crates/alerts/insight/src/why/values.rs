@@ -58,7 +58,11 @@ fn source(case: &Case<'_>, catalog: &Catalog, group: &GroupSummary, level: Level
 
     let table = catalog.tables().get(name);
     let cell = |row: &str| table?.get(row)?.get(key);
-    match loaded.rows(&group.group.tags).into_iter().find(|row| cell(row).is_some()) {
+    match loaded
+        .rows(&group.group.tags, table.map(|table| &**table))
+        .into_iter()
+        .find(|row| cell(row).is_some())
+    {
         Some(row) if cell(&row).and_then(as_number) == Some(threshold) => {
             format!("from the row {row:?} of the table {name}")
         }

@@ -105,7 +105,7 @@ tables! {
         id "id": String = "";
         /// Paths ending in .json, .yml or .yaml; the file name may contain one *.
         files "files": Vec<String> = Vec::new();
-        /// Interval between reloads of the files.
+        /// Interval between reloads of files that seem unchanged. A change takes effect within seconds.
         refresh_interval "refresh-interval": Duration = minutes(5), filled;
     }
 

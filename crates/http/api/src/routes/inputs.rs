@@ -63,9 +63,10 @@ async fn remote_write(mut call: Call) -> Reply {
 
     let message = remote_write_message(call.header(CONTENT_TYPE)).to_owned();
     let is_v2 = message == REMOTE_WRITE_2;
+    let watched = call.server.engine.expiring_measurements();
     let parse = |body: &[u8], lines: &mut Lines<'_>| match &*message {
-        REMOTE_WRITE_1 => remote_write::v1(body, lines),
-        REMOTE_WRITE_2 => remote_write::v2(body, lines),
+        REMOTE_WRITE_1 => remote_write::v1(body, &watched, lines),
+        REMOTE_WRITE_2 => remote_write::v2(body, &watched, lines),
         other => Err(Error::Unsupported(format!(
             "unsupported message {}: use {REMOTE_WRITE_1} or {REMOTE_WRITE_2}",
             tick::quote(other)
@@ -73,11 +74,14 @@ async fn remote_write(mut call: Call) -> Reply {
     };
 
     let encoding = encoding(&call);
+    let place = (destination.db.clone(), destination.rp.clone());
     let ingested = ingest(&mut call, destination, |body| snappy(body, &encoding), parse);
-    let (written, samples) = match ingested.await {
+    let (written, remote_write::Received { samples, staleness }) = match ingested.await {
         Ok(ingested) => ingested,
         Err(reply) => return reply,
     };
+    call.server.engine.host.targets.note_failed_scrapes(staleness.failed_scrapes);
+    call.server.engine.confirm_stale_markers(place, staleness.confirmations);
 
     let reply = match written.rejected {
         0 => Reply::no_content(),
@@ -265,7 +269,8 @@ async fn ingest<T: Send>(
         error => engine_refusal(&error),
     })?;
     engine.inputs.count(input, written.points, 0);
-    engine.inputs.lose(input, written.dropped, &written.rejection);
+    engine.inputs.count_infinite(input, written.infinite);
+    engine.inputs.lose(input, written.dropped - written.infinite, &written.rejection);
     call.server.health.log_written();
 
     if accepted.refused > 0 {

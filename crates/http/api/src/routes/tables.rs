@@ -20,7 +20,9 @@ pub async fn show(call: Call) -> Reply {
     let rows = call.server.engine.catalog().tables().get(name).cloned();
     match rows {
         Some(rows) => {
-            let warnings = call.server.cpu.acquire().await.run(|| call.server.engine.table_warnings(name));
+            let mut warnings =
+                call.server.cpu.acquire().await.run(|| call.server.engine.table_warnings(name));
+            warnings.extend(call.server.engine.unused_row_warnings(name).await);
             Reply::object(Table { name: name.to_owned(), rows: (*rows).clone(), warnings })
         }
         None => Reply::error(StatusCode::NOT_FOUND, &format!("unknown table: {}", tick::quote(name))),

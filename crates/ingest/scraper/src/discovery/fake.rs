@@ -25,3 +25,16 @@ pub fn serve<const N: usize>(responses: [(String, u16, String); N]) -> String {
     server.leak();
     url
 }
+
+/// Each target with its metadata, all of which the discoverer must have declared.
+pub async fn discover(discoverer: &super::Discoverer, service: &str) -> Vec<String> {
+    let prefix = format!("__meta_{service}_");
+    let show = |target: super::Target| {
+        let labels = target.labels.iter().map(|(name, value)| {
+            assert!(discoverer.supplied.includes(name), "{name} is not declared");
+            format!("{}={value}", name.trim_start_matches(&prefix))
+        });
+        [target.address].into_iter().chain(labels).collect::<Vec<_>>().join(" ")
+    };
+    (discoverer.find)().await.expect("targets").into_iter().map(show).collect()
+}

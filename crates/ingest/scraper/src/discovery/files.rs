@@ -1,13 +1,20 @@
 //! `[[file-discovery]]`: targets in JSON or YAML files, as Prometheus reads them.
 
-use super::{Discoverer, Target};
+use super::metadata::{Meta, Supplied};
+use super::{Discoverer, Target, Wanted};
 use config::tables::FileDiscovery;
+use files::certificates::{Stamp, stamps};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Error, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// How often the files are checked for changes.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Longest file.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -19,9 +26,16 @@ const TARGETS_BYTES_MAX: usize = 32 << 20;
 type TargetsByFile = BTreeMap<PathBuf, Vec<Target>>;
 
 struct Files {
-    patterns: Vec<String>,
-    /// Targets found the last time.
-    known: Mutex<TargetsByFile>,
+    section: FileDiscovery,
+    wanted: Wanted,
+    last: Mutex<Option<Reading>>,
+}
+
+/// The result of reading all files once.
+struct Reading {
+    time: Instant,
+    stamps: Vec<Option<Stamp>>,
+    targets: TargetsByFile,
 }
 
 /// Targets with the same labels.
@@ -33,18 +47,51 @@ struct Group {
     labels: BTreeMap<String, String>,
 }
 
-pub fn discoverer(section: &FileDiscovery) -> Discoverer {
-    let files = Files { patterns: section.files.clone(), known: Mutex::default() };
-    Discoverer::new(section.refresh_interval, files, find)
+pub fn discoverer(section: &FileDiscovery, wanted: Wanted) -> Discoverer {
+    let files = Files { section: section.clone(), wanted, last: Mutex::default() };
+    Discoverer::new(POLL_INTERVAL, files, find).supplying(Supplied::any())
 }
 
+/// Waits until the files have changed, or the refresh interval has passed.
 async fn find(files: Arc<Files>) -> Result<Vec<Target>, String> {
-    let reading = tokio::task::spawn_blocking(move || {
-        let mut known = files.known.lock().unwrap_or_else(PoisonError::into_inner);
-        *known = read_all(&files.patterns, &known);
-        known.values().flatten().cloned().collect()
-    });
-    reading.await.map_err(|error| error.to_string())
+    loop {
+        let files = files.clone();
+        let found = tokio::task::spawn_blocking(move || files.read_if_due()).await;
+        if let Some(targets) = found.map_err(|error| error.to_string())? {
+            return Ok(targets);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Files {
+    fn read_if_due(&self) -> Option<Vec<Target>> {
+        let FileDiscovery { files: patterns, refresh_interval, .. } = &self.section;
+        let present: Vec<PathBuf> =
+            patterns.iter().flat_map(|pattern| paths(Path::new(pattern))).flatten().collect();
+        let stamps = stamps(&present);
+
+        let mut last = self.last.lock();
+        if last.as_ref().is_some_and(|last| last.stamps == stamps && last.time.elapsed() < *refresh_interval)
+        {
+            return None;
+        }
+
+        let known = last.take().map(|last| last.targets).unwrap_or_default();
+        let reading =
+            last.insert(Reading { time: Instant::now(), stamps, targets: read_all(patterns, &known) });
+
+        let mut found = Vec::new();
+        for (path, targets) in &reading.targets {
+            let meta = Meta::new(&self.wanted, "").label("filepath", &path.to_string_lossy());
+            found.extend(
+                targets
+                    .iter()
+                    .map(|target| meta.clone().including(Some(&target.labels)).at(target.address.clone())),
+            );
+        }
+        Some(found)
+    }
 }
 
 /// Reads all files. One that cannot be read may be half written: it keeps the targets that it had.
@@ -127,7 +174,6 @@ mod tests {
     use super::*;
     use std::os::unix::fs::symlink;
     use std::process::Command;
-    use std::time::Duration;
 
     #[test]
     fn files_from_windows_are_read() {
@@ -144,6 +190,24 @@ mod tests {
                 let targets = read(&path, &mut bytes_left).expect(name);
                 assert_eq!((&*targets[0].address, &*targets[0].labels["rack"]), ("web", "007"), "{name}");
             }
+        }
+    }
+
+    #[test]
+    fn a_changed_file_is_read_before_the_refresh_interval_ends() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("a.yml");
+        let patterns = vec![directory.path().join("*.yml").display().to_string()];
+        let section = FileDiscovery { files: patterns, ..FileDiscovery::default() };
+        let files = Files { section, wanted: Wanted::all(), last: Mutex::default() };
+        assert_eq!(files.read_if_due(), Some(Vec::new()));
+        assert_eq!(files.read_if_due(), None);
+
+        for address in ["web", "database"] {
+            fs::write(&path, format!("- targets: [{address}]")).expect("written");
+            let labels = [("__meta_filepath".to_owned(), path.display().to_string())].into();
+            assert_eq!(files.read_if_due(), Some(vec![Target { address: address.into(), labels }]));
+            assert_eq!(files.read_if_due(), None);
         }
     }
 
@@ -165,7 +229,7 @@ mod tests {
         let patterns = ["none/*.json", "none.json", "*.json", "*.yml"];
         let files = patterns.map(|name| path(name).display().to_string()).into();
         let section = FileDiscovery { files, refresh_interval: Duration::ZERO, ..FileDiscovery::default() };
-        let discoverer = discoverer(&section);
+        let discoverer = discoverer(&section, Wanted::default());
 
         let found = async || {
             let found = tokio::time::timeout(Duration::from_secs(30), (discoverer.find)()).await;

@@ -1,14 +1,15 @@
 //! `[[kubernetes]]`: lists nodes, pods, services or endpoints with the API of Kubernetes.
 
+mod labels;
 mod resources;
 mod targets;
 
 use super::cloud::pages;
-use super::{Detail, Discoverer, Target, json};
+use super::{Discoverer, Target, Wanted, json};
 use config::tables::Kubernetes;
 use files::SettingError;
 use http_client::Tls;
-use reqwest::{Client, Url};
+use reqwest::{Client, StatusCode, Url};
 use resources::{Item, Page};
 use scaler::kubernetes::{SERVICE_ACCOUNT, in_cluster_url};
 use std::sync::Arc;
@@ -25,10 +26,11 @@ struct Api {
     section: Kubernetes,
     servers: Vec<String>,
     client: Client,
-    detail: Detail,
+    role: Role,
+    wanted: Wanted,
 }
 
-pub fn discoverer(section: &Kubernetes, detail: Detail) -> Result<Discoverer, SettingError> {
+pub fn discoverer(section: &Kubernetes, wanted: Wanted) -> Result<Discoverer, SettingError> {
     let mut tls = Tls { ca: section.ca_path.clone(), ..Tls::default() };
     let mut servers = section.api_servers.clone();
     if section.in_cluster {
@@ -39,8 +41,17 @@ pub fn discoverer(section: &Kubernetes, detail: Detail) -> Result<Discoverer, Se
         tls.ca = format!("{SERVICE_ACCOUNT}/ca.crt");
     }
 
-    let api = Api { section: section.clone(), servers, client: http_client::client(&tls, None)?, detail };
-    Ok(Discoverer::new(INTERVAL, api, find))
+    let role = match section.resource.as_str() {
+        "node" => Role::Node,
+        "pod" => Role::Pod,
+        "service" => Role::Service,
+        "endpointslice" => Role::EndpointSlice,
+        _ => Role::Endpoints,
+    };
+
+    let api =
+        Api { section: section.clone(), servers, client: http_client::client(&tls, None)?, role, wanted };
+    Ok(Discoverer::new(INTERVAL, api, find).supplying(labels::supplied(role)))
 }
 
 async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
@@ -64,23 +75,35 @@ async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
 
 impl Api {
     async fn targets(&self, server: &str, token: &str) -> Result<Vec<Target>, String> {
-        let role = match self.section.resource.as_str() {
-            "node" => Role::Node,
-            "pod" => Role::Pod,
-            "service" => Role::Service,
-            "endpointslice" => Role::EndpointSlice,
-            _ => Role::Endpoints,
-        };
+        let mut collector = Collector::new(&self.wanted);
+        let has_endpoints = matches!(self.role, Role::Endpoints | Role::EndpointSlice);
 
-        let mut collector = Collector::new(self.detail);
-        if self.detail == Detail::ServiceAnnotations && matches!(role, Role::Endpoints | Role::EndpointSlice)
-        {
-            let services =
-                self.list(server, token, Role::Service, |item| Ok(vec![collector.service(item)?])).await?;
-            collector.set_services(services);
+        if has_endpoints && self.wanted.rules.mention("__meta_kubernetes_service_annotation") {
+            let convert = |item: &Item| collector.related(Role::Service, item);
+            let services = self.list(server, token, Role::Service, convert).await?;
+            collector.relate(services);
         }
 
-        self.list(server, token, role, |item| collector.targets(role, item)).await
+        if has_endpoints && self.needs_pods() {
+            match self.list(server, token, Role::Pod, |item| collector.related(Role::Pod, item)).await {
+                Ok(pods) => collector.relate(pods),
+                // The endpoints can be scraped without this permission.
+                Err(error) if error.contains(StatusCode::FORBIDDEN.to_string().as_str()) => {
+                    tracing::warn!(error, "endpoints lack the labels of their pods");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+
+        self.list(server, token, self.role, |item| collector.targets(self.role, item)).await
+    }
+
+    /// True if the rules read more of a pod than its name.
+    fn needs_pods(&self) -> bool {
+        let rules = &self.wanted.rules;
+        let is_read = |label: String| rules.mention(label.trim_end_matches('_')) || rules.read(&label);
+        let mut names = labels::OF_POD.iter().chain(&["container_port_"]);
+        names.any(|name| is_read(format!("__meta_kubernetes_pod_{name}")))
     }
 
     /// Reads all pages of a resource, and converts each of its objects.
@@ -150,22 +173,25 @@ mod tests {
          "spec": {"containers": [{"ports": [{"containerPort": 2}]}]}}]}"#;
 
     const ENDPOINTS: &str = r#"{"items": [{"metadata": {"name": "s", "namespace": "shop", "labels": {"team": "a"}},
-        "subsets": [{"addresses": [{"ip": "10.0.0.1", "targetRef": {"kind": "Pod", "name": "p"}}],
+        "subsets": [{"addresses": [{"ip": "10.0.0.1", "targetRef": {"kind": "Pod", "name": "p", "namespace": "shop"}}],
             "notReadyAddresses": [{"ip": "10.0.0.2"}],
-            "ports": [{"name": "metrics", "port": 80}, {"port": 53, "protocol": "UDP"}]}]}]}"#;
+            "ports": [{"name": "metrics", "port": 8080}, {"port": 53, "protocol": "UDP"}]}]}]}"#;
 
     const SLICES: &str = r#"{"items": [
         {"metadata": {"name": "s-x1", "namespace": "shop", "labels": {"kubernetes.io/service-name": "s"}},
-         "endpoints": [{"addresses": ["10.0.0.1"], "conditions": {}, "targetRef": {"kind": "Pod", "name": "p"}},
+         "endpoints": [{"addresses": ["10.0.0.1"], "conditions": {}, "targetRef": {"kind": "Pod", "name": "p", "namespace": "shop"}},
             {"addresses": ["10.0.0.2"], "conditions": {"ready": false}}],
-         "ports": [{"name": "metrics", "port": 80}, {"name": "all"}]},
+         "ports": [{"name": "metrics", "port": 8080}, {"name": "all"}]},
         {"metadata": {"name": "empty"}, "endpoints": null, "ports": null}]}"#;
 
     const SERVICES: &str = r#"{"items": [{"metadata": {"name": "s", "namespace": "shop",
         "annotations": {"prometheus.io/scrape": "true"}}, "spec": {"ports": [{"port": 80}, {"port": 53, "protocol": "UDP"}]}}]}"#;
 
+    const WITH_ANNOTATIONS: &str = "[{action: labelmap, regex: '__meta_kubernetes_service_annotation_(.+)'},
+        {action: labelmap, regex: '__meta_(.+)'}]";
+
     /// Each target with the values of some of its labels.
-    async fn found(resource: &str, detail: Detail, labels: &str) -> Vec<String> {
+    async fn found(resource: &str, wanted: Wanted, labels: &str) -> Vec<String> {
         let responses = [
             ("api/v1/pods", PODS),
             ("api/v1/endpoints", ENDPOINTS),
@@ -175,7 +201,9 @@ mod tests {
         let url = fake::serve(responses.map(|(path, body)| (format!("GET /{path}?"), 200, body.to_owned())));
         let section =
             Kubernetes { api_servers: vec![url], resource: resource.into(), ..Kubernetes::default() };
-        let targets = (discoverer(&section, detail).expect("a discoverer").find)().await.expect("targets");
+        let discoverer = discoverer(&section, wanted).expect("a discoverer");
+        fake::discover(&discoverer, "kubernetes").await;
+        let targets = (discoverer.find)().await.expect("targets");
 
         let show = |target: &Target| {
             let get =
@@ -188,17 +216,22 @@ mod tests {
     #[tokio::test]
     async fn pods_have_the_tcp_ports_of_running_containers() {
         assert_eq!(
-            found("pod", Detail::Addresses, "pod_name").await,
+            found("pod", Wanted::default(), "pod_name").await,
             ["[fd00::1]:8080 -", "[fd00::1]:15090 -"]
         );
 
-        let names = found("pod", Detail::Names, "namespace pod_name pod_ready").await;
+        let names = found(
+            "pod",
+            Wanted { kubernetes_tags: true, ..Wanted::default() },
+            "namespace pod_name pod_ready",
+        )
+        .await;
         assert_eq!(names, ["[fd00::1]:8080 shop p -", "[fd00::1]:15090 shop p -"]);
 
         let labels = "pod_container_name pod_container_port_name pod_ready pod_node_name \
             pod_label_app_kubernetes_io_name pod_annotation_prometheus_io_scrape";
         assert_eq!(
-            found("pod", Detail::Labels, labels).await,
+            found("pod", Wanted::all(), labels).await,
             [
                 "[fd00::1]:8080 c metrics false n web true",
                 "[fd00::1] portless - false n web true",
@@ -215,13 +248,40 @@ mod tests {
             ("endpointslice", "endpointslice_port_name endpointslice_endpoint_conditions_ready"),
         ] {
             assert_eq!(
-                found(resource, Detail::ServiceAnnotations, &format!("{common} {own}")).await,
-                ["10.0.0.1:80 s p true metrics true", "10.0.0.2:80 s - true metrics false"]
+                found(resource, Wanted::by(WITH_ANNOTATIONS), &format!("{common} {own}")).await,
+                ["10.0.0.1:8080 s p true metrics true", "10.0.0.2:8080 s - true metrics false"]
             );
         }
 
         let labels = "service_label_team service_annotation_prometheus_io_scrape";
-        assert_eq!(found("endpoints", Detail::Labels, labels).await, ["10.0.0.1:80 a -", "10.0.0.2:80 a -"]);
-        assert_eq!(found("service", Detail::Labels, labels).await, ["s.shop.svc:80 - true"]);
+        assert_eq!(
+            found("endpoints", Wanted::all(), labels).await,
+            ["10.0.0.1:8080 a -", "10.0.0.2:8080 a -"]
+        );
+        assert_eq!(found("service", Wanted::all(), labels).await, ["s.shop.svc:80 - true"]);
+    }
+
+    #[tokio::test]
+    async fn endpoints_have_the_labels_of_their_pods_that_rules_read() {
+        let rules = "[{source_labels: [__meta_kubernetes_pod_node_name, __meta_kubernetes_pod_container_name], target_label: a},
+            {action: labelmap, regex: '__meta_kubernetes_pod_label_(.+)'}]";
+        let labels = "pod_node_name pod_container_name pod_label_app_kubernetes_io_name pod_phase";
+        for resource in ["endpoints", "endpointslice"] {
+            let found = found(resource, Wanted::by(rules), labels).await;
+            assert_eq!(found, ["10.0.0.1:8080 n c web -", "10.0.0.2:8080 - - - -"]);
+        }
+    }
+
+    #[tokio::test]
+    async fn endpoints_are_found_without_the_permission_to_list_pods() {
+        for (status, expected) in [(403, Some(2)), (500, None)] {
+            let url = fake::serve([
+                ("GET /api/v1/pods?".to_owned(), status, String::new()),
+                ("GET /api/v1/endpoints?".to_owned(), 200, ENDPOINTS.to_owned()),
+            ]);
+            let section = Kubernetes { api_servers: vec![url], ..Kubernetes::default() };
+            let found = (discoverer(&section, Wanted::all()).expect("a discoverer").find)().await;
+            assert_eq!(found.ok().map(|targets| targets.len()), expected);
+        }
     }
 }

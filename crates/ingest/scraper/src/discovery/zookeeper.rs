@@ -206,7 +206,7 @@ fn text<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Detail, find};
+    use super::super::{Wanted, find};
     use super::{CLOSE_SESSION, GET_CHILDREN, GET_DATA, NO_NODE, with_length};
     use config::Config;
     use config::tables::{Nerve, Serverset};
@@ -334,7 +334,7 @@ mod tests {
             ("nerve", "n", &["10.0.0.1:8080", "[fd00::3]:8080"][..]),
             ("serverset", "s", &["10.0.1.1:31001"]),
         ] {
-            let discoverer = find(&config, service, id, Detail::Addresses).expect("a discoverer");
+            let discoverer = find(&config, service, id, Wanted::default()).expect("a discoverer");
             let found = (discoverer.find)().await.expect("targets");
             let found: Vec<String> = found.into_iter().map(|target| target.address).collect();
             assert_eq!(found, expected);
@@ -345,7 +345,7 @@ mod tests {
             ("endless", "it returned more than 16777216 bytes"),
             ("wide", "it returned more than 16777216 bytes"),
         ] {
-            let discoverer = find(&config, "nerve", id, Detail::Addresses).expect("a discoverer");
+            let discoverer = find(&config, "nerve", id, Wanted::default()).expect("a discoverer");
             let error = (discoverer.find)().await.expect_err("a bad response");
             assert!(error.ends_with(expected), "{error}");
         }

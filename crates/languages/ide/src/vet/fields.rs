@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use tick::ast::{BinaryOp, Expr, ExprKind, Span, UnaryOp};
 
 /// Nodes whose first string argument is the name of a field.
-const OF_FIELD: [&str; 23] = [
+const OF_FIELD: [&str; 24] = [
     "count",
     "distinct",
     "mean",
@@ -29,6 +29,7 @@ const OF_FIELD: [&str; 23] = [
     "holtWinters",
     "cumulativeSum",
     "derivative",
+    "histogramQuantile",
     "linearRegression",
     "changeDetect",
 ];

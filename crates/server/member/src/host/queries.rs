@@ -4,7 +4,7 @@ use super::Host;
 use crate::calls::{Call, Envelope};
 use crate::gather_calls;
 use crate::samples::{Measurement, Place};
-use crate::targets::GetTargets;
+use crate::targets::{GetFailedScrapes, GetTargets};
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
 use cluster::carrier::kind;
@@ -263,7 +263,9 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
     calls.serve(host, |host, call: GetLive| async move { host.live(&call).await });
     calls.serve(host, |host, call: GetRuleGroups| async move { host.rule_groups(&call).await });
+    crate::table_rows::serve(host);
     calls.serve(host, |host, GetTargets| async move { host.targets.all() });
+    calls.serve(host, |host, GetFailedScrapes(times)| async move { host.targets.failed_scrapes(&times) });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

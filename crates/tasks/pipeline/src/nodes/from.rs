@@ -52,7 +52,7 @@ pub struct From {
     database: String,
     retention_policy: String,
     measurement: String,
-    pub(crate) filter: Option<Arc<Expr>>,
+    pub filter: Option<Arc<Expr>>,
     by: GroupBy,
     /// The error in the arguments of `groupBy`, if any.
     wrong: Option<String>,

@@ -92,6 +92,19 @@ impl Default for InfluxDbOut {
     }
 }
 
+impl InfluxDbOut {
+    /// Whether it writes points that came from a database and retention policy back there.
+    pub fn writes_to(&self, db: &str, rp: &str) -> bool {
+        let is = |own: &str, name: &str| own.is_empty() || own == name;
+        is(&self.database, db) && is(&self.retention_policy, rp)
+    }
+
+    /// `None` if points keep their measurement.
+    pub fn measurement(&self) -> Option<&str> {
+        Some(&*self.measurement).filter(|name| !name.is_empty())
+    }
+}
+
 /// Nanoseconds of a unit of time in the API of InfluxDB.
 fn unit(precision: &str) -> Result<i64, String> {
     Ok(match precision {

@@ -4,6 +4,7 @@
 //! with each reload ([`Node::on_response`]). Both have a place in the shard's log, so that a replay finds the same
 //! content.
 
+mod classes;
 mod content;
 mod convert;
 mod resolve;
@@ -91,10 +92,18 @@ impl SideloadDefinition {
         })
     }
 
-    /// The places in which it looks for a point with these tags. Empty if they cannot be determined.
-    pub fn places(&self, tags: &TagSet) -> Vec<String> {
+    /// Whether it can look in the row for any point.
+    pub fn may_read(&self, row: &str) -> bool {
+        self.place_prefixes()
+            .any(|(text, is_prefix)| if is_prefix { row.starts_with(text) } else { row == text })
+    }
+
+    /// Returns a function for the places in which it looks for a point with some tags, in a table with these rows. They
+    /// are empty if they cannot be determined.
+    pub fn places<'r>(&self, rows: impl Iterator<Item = &'r str>) -> impl Fn(&TagSet) -> Vec<String> {
         let order = resolve::templates(&self.order).unwrap_or_default();
-        resolve::places(&order, tags).unwrap_or_default()
+        let classes = resolve::classes(&order, rows);
+        move |tags| resolve::places(&order, &classes, tags).unwrap_or_default()
     }
 
     pub fn default_number(&self, key: &str) -> Option<f64> {
@@ -158,7 +167,7 @@ impl Definition for SideloadDefinition {
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        Source::of(&self.source, cx.server)?;
+        let source = Source::of(&self.source, cx.server)?;
         let field = |(name, value): (&String, &tick::Value)| {
             let name: Name = name.as_str().into();
             Some(Lookup { key: content::clean(&name), name, default: field_value(value)? })
@@ -170,6 +179,7 @@ impl Definition for SideloadDefinition {
 
         Ok(Box::new(Operator(resolve::Rules {
             order: resolve::templates(&self.order)?,
+            is_table: matches!(source, Source::Table(_)),
             fields: self.fields.iter().filter_map(field).collect(),
             tags: self.tags.iter().map(tag).collect(),
         })))

@@ -83,7 +83,7 @@ impl SaveTracker {
 
     pub(crate) fn series_freed(&mut self) {
         self.series = 0;
-        self.dropped.extend([b"s".to_vec(), ARRIVALS.to_vec()]);
+        self.dropped.extend([b"s".to_vec(), ARRIVALS.to_vec(), super::ended::MARKS.to_vec()]);
     }
 
     pub(crate) fn space_freed(&mut self, at: usize) {
@@ -132,11 +132,11 @@ pub(super) fn with_number(mut key: Vec<u8>, number: u32) -> Vec<u8> {
     key
 }
 
-fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
+pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     postcard::to_allocvec(value).expect("plain values always encode")
 }
 
-fn decode<'a, T: Deserialize<'a>>(key: &[u8], bytes: &'a [u8]) -> Result<T, Error> {
+pub(super) fn decode<'a, T: Deserialize<'a>>(key: &[u8], bytes: &'a [u8]) -> Result<T, Error> {
     postcard::from_bytes(bytes).map_err(|why| broken(key, why))
 }
 
@@ -180,6 +180,7 @@ impl Shard {
         sink.put(b"m".to_vec(), outline);
 
         self.save_series(sink);
+        self.ended.save(sink);
         self.save_arrivals(sink, are_summaries_due);
         self.save_groups(sink);
         if let Some(observation) = &mut self.observation
@@ -257,6 +258,7 @@ impl Shard {
         build: &mut dyn FnMut(&SavedTask) -> Option<Arc<Task>>,
     ) -> Result<(), Error> {
         self.load_series(source)?;
+        self.ended.load(source)?;
         source.scan(OBSERVATION, &mut |key, value| {
             self.observation = Some(decode(key, value)?);
             Ok(())

@@ -33,14 +33,22 @@ impl Shard {
     pub fn apply_part(
         &mut self,
         identity: &mut Identity,
-        entry: Entry,
+        mut entry: Entry,
         timeliness: Timeliness,
         effects: &mut Effects,
     ) {
         self.entries += 1;
         self.timeliness = timeliness;
+        if self.series.is_empty() && !entry.new_series.is_empty() {
+            self.expect_earlier_series(entry.clock);
+        }
         for series in entry.new_series {
             self.series.push(series);
+        }
+
+        let mut ended = Vec::new();
+        for run in &mut entry.runs {
+            self.ended.take_markers(run, &mut ended);
         }
 
         let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
@@ -56,6 +64,9 @@ impl Shard {
 
         for wanted in wanted.chunk_by(|a, b| a.slot == b.slot) {
             self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
+        }
+        if timeliness == Timeliness::Live {
+            self.resolve_ended(&ended, entry.clock, identity, effects);
         }
         self.keep_budget(entry.clock);
     }

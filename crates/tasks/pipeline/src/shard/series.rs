@@ -36,6 +36,7 @@ impl Shard {
         }
         self.views.forget_series();
         self.tasks.forget_series();
+        self.ended.forget_series();
         self.reset_arrivals();
         self.saved.series_freed();
         self.orphaned = 0;

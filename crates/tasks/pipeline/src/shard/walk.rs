@@ -18,6 +18,7 @@ use crate::pieces::Pace;
 use crate::task::{Operator, Task};
 use lambda::Env;
 use model::{Identity, Name, SeriesTable, Time};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -53,6 +54,8 @@ pub(super) enum Cause<'a> {
     Response(usize, &'a NodeResponse),
     /// For each space, the groups whose TTL has expired.
     Expire(&'a [Vec<u32>]),
+    /// For some nodes, the groups whose series have all ended.
+    Ended(&'a BTreeMap<usize, Vec<u32>>),
     /// For each node, whether it ends.
     Finish(&'a [bool]),
 }
@@ -327,6 +330,7 @@ impl Stage<'_> {
             Cause::Tick if running.timed.contains(&node) && running.due_of(node) <= self.now => Turn::Tick,
             Cause::Response(caller, response) if caller == node => Turn::Response(response),
             Cause::Expire(groups) => Turn::Expire(&groups[running.spaces[node].0]),
+            Cause::Ended(groups) if groups.contains_key(&node) => Turn::Expire(&groups[&node]),
             Cause::Finish(ends) if ends[node] => Turn::Finish,
             _ => return Vec::new(),
         };

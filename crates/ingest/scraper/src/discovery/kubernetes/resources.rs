@@ -43,9 +43,21 @@ pub struct Metadata {
     pub name: String,
     #[serde(default)]
     pub namespace: String,
+    #[serde(default)]
+    pub uid: String,
+    #[serde(default, rename = "ownerReferences")]
+    pub owners: List<Owner>,
     /// Parsed only when they are needed, like the annotations.
     pub labels: Option<Box<RawValue>>,
     pub annotations: Option<Box<RawValue>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Owner {
+    pub kind: String,
+    pub name: String,
+    pub controller: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -61,6 +73,7 @@ pub struct Spec {
 #[serde(rename_all = "camelCase", default)]
 pub struct Container {
     pub name: String,
+    pub image: String,
     pub ports: List<Port>,
     /// `Always` makes an init container a sidecar.
     pub restart_policy: String,
@@ -81,6 +94,8 @@ pub struct Port {
 pub struct Status {
     #[serde(rename = "podIP")]
     pub pod_ip: String,
+    #[serde(rename = "hostIP")]
+    pub host_ip: String,
     pub phase: String,
     pub conditions: List<Condition>,
     pub addresses: List<NodeAddress>,
@@ -120,6 +135,8 @@ pub struct Subset {
 #[serde(rename_all = "camelCase")]
 pub struct Address {
     pub ip: String,
+    pub hostname: Option<String>,
+    pub node_name: Option<String>,
     pub target_ref: Option<Reference>,
 }
 
@@ -129,6 +146,8 @@ pub struct SliceEndpoint {
     /// Interchangeable; the first is used.
     pub addresses: List<String>,
     pub conditions: SliceConditions,
+    pub hostname: Option<String>,
+    pub node_name: Option<String>,
     pub target_ref: Option<Reference>,
 }
 
@@ -143,4 +162,5 @@ pub struct SliceConditions {
 pub struct Reference {
     pub kind: String,
     pub name: String,
+    pub namespace: String,
 }

@@ -1,9 +1,10 @@
-//! Turns Kubernetes objects into targets, with the `__meta_kubernetes_` labels that Prometheus gives them.
+//! Turns Kubernetes objects into targets.
 
-use super::resources::{Item, Metadata, Port, Reference};
-use crate::discovery::{Detail, Target, add, address};
+use super::labels::{PREFIX, parse};
+use super::resources::{Container, Item, Metadata, Port, Reference};
+use crate::discovery::metadata::Meta;
+use crate::discovery::{Target, Wanted, add, address};
 use crate::relabel::Labels;
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -24,71 +25,11 @@ pub enum Role {
 }
 
 /// Collects the targets of one refresh.
-pub struct Collector {
-    detail: Detail,
-    /// The labels of services, by host name.
-    services: BTreeMap<String, Labels>,
+pub struct Collector<'w> {
+    wanted: &'w Wanted,
+    /// The labels of the services and pods that endpoints refer to, by [`key`].
+    related: BTreeMap<String, Labels>,
     label_bytes: AtomicUsize,
-}
-
-/// The labels of a target, as far as the scraper needs them.
-#[derive(Clone)]
-struct Meta {
-    detail: Detail,
-    labels: Labels,
-}
-
-impl Meta {
-    fn with(mut self, needs: Detail, name: &str, value: &str) -> Meta {
-        if self.detail >= needs && !value.is_empty() {
-            let name = name.replace(|char: char| !char.is_ascii_alphanumeric(), "_");
-            self.labels.insert(format!("__meta_kubernetes_{name}"), value.to_owned());
-        }
-        self
-    }
-
-    fn name(self, kind: &str, name: &str) -> Meta {
-        self.with(Detail::Names, &format!("{kind}_name"), name)
-    }
-
-    fn label(self, name: &str, value: &str) -> Meta {
-        self.with(Detail::Labels, name, value)
-    }
-
-    /// Adds the labels or annotations of an object.
-    fn map(self, prefix: &str, map: Option<&RawValue>) -> Meta {
-        let map = if self.detail >= Detail::Labels { map } else { None };
-        parse(map).iter().fold(self, |meta, (name, value)| {
-            meta.label(&format!("{prefix}_{name}"), value).label(&format!("{prefix}present_{name}"), "true")
-        })
-    }
-
-    fn object(self, kind: &str, metadata: &Metadata) -> Meta {
-        self.with(Detail::Names, "namespace", &metadata.namespace)
-            .name(kind, &metadata.name)
-            .map(&format!("{kind}_label"), metadata.labels.as_deref())
-            .map(&format!("{kind}_annotation"), metadata.annotations.as_deref())
-    }
-
-    fn port(&self, prefix: &str, port: &Port) -> Meta {
-        self.clone()
-            .label(&format!("{prefix}_port_name"), &port.name)
-            .label(&format!("{prefix}_port_number"), &port.port.to_string())
-            .label(&format!("{prefix}_port_protocol"), "TCP")
-    }
-
-    /// Adds the object behind an endpoint.
-    fn backend(&self, prefix: &str, reference: Option<&Reference>) -> Meta {
-        let Some(Reference { kind, name }) = reference else { return self.clone() };
-        self.clone()
-            .label(&format!("{prefix}_address_target_kind"), kind)
-            .label(&format!("{prefix}_address_target_name"), name)
-            .name("pod", if kind == "Pod" { name } else { "" })
-    }
-}
-
-fn parse(map: Option<&RawValue>) -> Labels {
-    map.and_then(|map| serde_json::from_str(map.get()).ok()).unwrap_or_default()
 }
 
 /// The ports that can be scraped.
@@ -96,29 +37,45 @@ fn tcp(ports: &[Port]) -> impl Iterator<Item = &Port> {
     ports.iter().filter(|port| port.port != 0 && matches!(&*port.protocol, "" | "TCP"))
 }
 
-fn service_host(name: &str, namespace: &str) -> String {
-    format!("{name}.{namespace}.svc")
+/// The containers that run as long as the pod.
+fn containers(Item { spec, .. }: &Item) -> impl Iterator<Item = &Container> {
+    let sidecars = spec.init_containers.0.iter().filter(|container| container.restart_policy == "Always");
+    spec.containers.0.iter().chain(sidecars)
+}
+
+/// Identifies a service, a pod, or one port of a pod.
+fn key(role: Role, namespace: &str, name: &str, port: Option<u16>) -> String {
+    format!("{role:?}/{namespace}/{name}/{port:?}")
 }
 
 /// Takes the address and the labels of a target.
-type Sink<'s> = &'s mut dyn FnMut(String, Meta) -> Result<(), String>;
+type Sink<'s> = &'s mut dyn FnMut(String, Meta<'_>) -> Result<(), String>;
 
-impl Collector {
-    pub fn new(detail: Detail) -> Collector {
-        Collector { detail, services: BTreeMap::new(), label_bytes: AtomicUsize::new(0) }
+impl<'w> Collector<'w> {
+    pub fn new(wanted: &'w Wanted) -> Collector<'w> {
+        Collector { wanted, related: BTreeMap::new(), label_bytes: AtomicUsize::new(0) }
     }
 
-    /// A service's host name and labels, for [`Self::set_services`].
-    pub fn service(&self, Item { metadata, .. }: &Item) -> Result<Target, String> {
-        self.target(
-            service_host(&metadata.name, &metadata.namespace),
-            self.meta().object("service", metadata),
-        )
+    /// The labels that a service or a pod gives to endpoints, for [`Self::relate`].
+    pub fn related(&self, role: Role, item: &Item) -> Result<Vec<Target>, String> {
+        let key = |port| key(role, &item.metadata.namespace, &item.metadata.name, port);
+        if role == Role::Service {
+            return Ok(vec![self.target(key(None), self.meta().object("service", &item.metadata))?]);
+        }
+
+        let mut found = vec![self.target(key(None), self.meta().pod(item))?];
+        for container in containers(item) {
+            for port in tcp(&container.ports.0) {
+                let meta = self.meta().container(container).port("pod_container", port);
+                found.push(self.target(key(Some(port.port)), meta)?);
+            }
+        }
+        found.retain(|related| !related.labels.is_empty());
+        Ok(found)
     }
 
-    /// Gives endpoints the labels of their services.
-    pub fn set_services(&mut self, services: Vec<Target>) {
-        self.services = services.into_iter().map(|service| (service.address, service.labels)).collect();
+    pub fn relate(&mut self, related: Vec<Target>) {
+        self.related.extend(related.into_iter().map(|object| (object.address, object.labels)));
     }
 
     pub fn targets(&self, role: Role, item: &Item) -> Result<Vec<Target>, String> {
@@ -134,19 +91,21 @@ impl Collector {
         Ok(found)
     }
 
-    fn meta(&self) -> Meta {
-        Meta { detail: self.detail, labels: Labels::new() }
+    fn meta(&self) -> Meta<'w> {
+        Meta::new(self.wanted, PREFIX)
     }
 
-    fn target(&self, address: String, Meta { labels, .. }: Meta) -> Result<Target, String> {
-        let bytes: usize = labels.iter().map(|(name, value)| LABEL_BYTES + name.len() + value.len()).sum();
+    fn target(&self, address: String, meta: Meta<'_>) -> Result<Target, String> {
+        let target = meta.at(address);
+        let bytes: usize =
+            target.labels.iter().map(|(name, value)| LABEL_BYTES + name.len() + value.len()).sum();
         if self.label_bytes.fetch_add(bytes, Relaxed) + bytes > LABELS_BYTES_MAX {
             let limit = LABELS_BYTES_MAX >> 20;
             return Err(format!(
                 "the labels of the targets take more than {limit} MB: set kubernetes.namespace"
             ));
         }
-        Ok(Target { address, labels })
+        Ok(target)
     }
 
     fn of_node(&self, Item { metadata, status, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
@@ -163,31 +122,22 @@ impl Collector {
         sink(address(&node.address, kubelet.port), meta)
     }
 
-    fn of_pod(&self, Item { metadata, spec, status, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
+    fn of_pod(&self, item: &Item, sink: Sink<'_>) -> Result<(), String> {
         // A pod has no address before it is scheduled, and keeps it after it has finished.
-        let ip = &status.pod_ip;
-        if ip.is_empty() || matches!(&*status.phase, "Succeeded" | "Failed") {
+        let ip = &item.status.pod_ip;
+        if ip.is_empty() || matches!(&*item.status.phase, "Succeeded" | "Failed") {
             return Ok(());
         }
 
-        let ready = status.conditions.0.iter().find(|condition| condition.kind == "Ready");
-        let pod = self
-            .meta()
-            .object("pod", metadata)
-            .label("pod_ip", ip)
-            .label("pod_node_name", &spec.node_name)
-            .label("pod_phase", &status.phase)
-            .label("pod_ready", &ready.map_or("unknown", |ready| ready.status.as_str()).to_lowercase());
-
-        let sidecars = spec.init_containers.0.iter().filter(|container| container.restart_policy == "Always");
-        for container in spec.containers.0.iter().chain(sidecars) {
-            let meta = pod.clone().label("pod_container_name", &container.name);
+        let pod = self.meta().pod(item);
+        for container in containers(item) {
+            let meta = pod.clone().container(container);
             for port in tcp(&container.ports.0) {
-                sink(address(ip, port.port), meta.port("pod_container", port))?;
+                sink(address(ip, port.port), meta.clone().port("pod_container", port))?;
             }
 
             // Rules may supply the port, typically from an annotation.
-            if container.ports.0.is_empty() && self.detail >= Detail::Labels {
+            if container.ports.0.is_empty() && meta.is_relabelled() {
                 sink(if ip.contains(':') { format!("[{ip}]") } else { ip.clone() }, meta)?;
             }
         }
@@ -195,20 +145,27 @@ impl Collector {
     }
 
     fn of_service(&self, Item { metadata, spec, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
-        let host = service_host(&metadata.name, &metadata.namespace);
+        let host = format!("{}.{}.svc", metadata.name, metadata.namespace);
         let meta = self.meta().object("service", metadata);
         for port in tcp(&spec.ports.0) {
-            sink(address(&host, port.port), meta.port("service", port))?;
+            sink(address(&host, port.port), meta.clone().port("service", port))?;
         }
         Ok(())
     }
 
     /// The labels that endpoints get from their service. Kubernetes copies the service's own labels to them.
-    fn behind_service(&self, name: &str, metadata: &Metadata) -> Meta {
-        let labels = self.services.get(&service_host(name, &metadata.namespace)).cloned().unwrap_or_default();
-        Meta { detail: self.detail, labels }
-            .name("service", name)
-            .map("service_label", metadata.labels.as_deref())
+    fn behind_service(&self, name: &str, metadata: &Metadata) -> Meta<'w> {
+        self.meta()
+            .including(self.related.get(&key(Role::Service, &metadata.namespace, name, None)))
+            .label("service_name", name)
+            .entries("service_label", metadata.labels.as_deref())
+    }
+
+    /// Adds the labels of an endpoint's pod, and of the container that has the port.
+    fn with_pod(&self, meta: Meta<'w>, reference: Option<&Reference>, port: &Port) -> Meta<'w> {
+        let Some(pod) = reference.filter(|reference| reference.kind == "Pod") else { return meta };
+        let labels = |port| self.related.get(&key(Role::Pod, &pod.namespace, &pod.name, port));
+        meta.including(labels(None)).including(labels(Some(port.port)))
     }
 
     fn of_endpoints(&self, Item { metadata, subsets, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
@@ -226,10 +183,16 @@ impl Collector {
         for subset in &subsets.0 {
             for (hosts, ready) in [(&subset.addresses, "true"), (&subset.not_ready_addresses, "false")] {
                 for host in &hosts.0 {
-                    let meta =
-                        meta.backend("endpoint", host.target_ref.as_ref()).label("endpoint_ready", ready);
+                    let backend = host.target_ref.as_ref();
+                    let meta = meta
+                        .clone()
+                        .backend("endpoint", backend)
+                        .label("endpoint_hostname", host.hostname.as_deref().unwrap_or_default())
+                        .label("endpoint_node_name", host.node_name.as_deref().unwrap_or_default())
+                        .label("endpoint_ready", ready);
                     for port in tcp(&subset.ports.0) {
-                        sink(address(&host.ip, port.port), meta.port("endpoint", port))?;
+                        let meta = self.with_pod(meta.clone().port("endpoint", port), backend, port);
+                        sink(address(&host.ip, port.port), meta)?;
                     }
                 }
             }
@@ -244,11 +207,16 @@ impl Collector {
         for endpoint in &endpoints.0 {
             let Some(host) = endpoint.addresses.0.first() else { continue };
             let ready = endpoint.conditions.ready.unwrap_or(true).to_string();
+            let backend = endpoint.target_ref.as_ref();
             let meta = meta
-                .backend("endpointslice", endpoint.target_ref.as_ref())
+                .clone()
+                .backend("endpointslice", backend)
+                .label("endpointslice_endpoint_hostname", endpoint.hostname.as_deref().unwrap_or_default())
+                .label("endpointslice_endpoint_node_name", endpoint.node_name.as_deref().unwrap_or_default())
                 .label("endpointslice_endpoint_conditions_ready", &ready);
             for port in tcp(&ports.0) {
-                sink(address(host, port.port), meta.port("endpointslice", port))?;
+                let meta = self.with_pod(meta.clone().port("endpointslice", port), backend, port);
+                sink(address(host, port.port), meta)?;
             }
         }
         Ok(())

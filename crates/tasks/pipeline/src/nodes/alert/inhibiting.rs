@@ -47,6 +47,10 @@ impl Node for InhibitingOperator {
         self.0.expire(cx, states, groups);
     }
 
+    fn expiring(&self, states: &States<Memory>) -> Vec<u32> {
+        Node::expiring(&self.0, states)
+    }
+
     fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
         self.0.latest(states, request)
     }

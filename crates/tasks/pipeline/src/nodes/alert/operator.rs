@@ -247,6 +247,12 @@ impl Node for Operator {
         }
     }
 
+    fn expiring(&self, states: &States<Memory>) -> Vec<u32> {
+        let firing =
+            states.iter().filter(|(_, memory)| memory.level != Level::Ok && memory.subject().is_some());
+        firing.map(|(group, _)| group).collect()
+    }
+
     fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
         states.iter().filter_map(|(group, memory)| self.suppressed_event(group, memory, request)).collect()
     }

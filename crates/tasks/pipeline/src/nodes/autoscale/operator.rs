@@ -9,7 +9,7 @@ use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
-use crate::state::States;
+use crate::state::{States, Trailer};
 use lambda::{Lambda, RowScope};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -66,9 +66,40 @@ struct ResourceState {
     waiting: VecDeque<PendingPoints>,
     /// When the last call failed.
     failed: Option<Time>,
+    /// Somebody else has set it to 0, so it is left alone until it has replicas again. Stored in the trailer.
+    #[serde(skip)]
+    is_paused: bool,
+}
+
+impl Memory {
+    fn paused(&self) -> Vec<&str> {
+        self.resources.iter().filter(|(_, known)| known.is_paused).map(|(name, _)| name.as_str()).collect()
+    }
+}
+
+fn write_trailer(states: &[&Memory]) -> Vec<u8> {
+    let paused: Vec<_> = states.iter().map(|memory| memory.paused()).collect();
+    postcard::to_stdvec(&paused).expect("lists of names")
+}
+
+fn read_trailer(states: &mut [Memory], bytes: &[u8]) -> Result<(), postcard::Error> {
+    let paused: Vec<Vec<String>> = postcard::from_bytes(bytes)?;
+    for (memory, names) in states.iter_mut().zip(paused) {
+        for name in names {
+            memory.resources.entry(name).or_default().is_paused = true;
+        }
+    }
+    Ok(())
 }
 
 impl ResourceState {
+    /// Records the number of replicas in a response. The task itself never sets 0.
+    fn observe(&mut self, count: i64, now: Time) {
+        let had_replicas = self.count.is_some_and(|(previous, _)| previous > 0);
+        self.is_paused = count == 0 && (had_replicas || self.is_paused);
+        self.count = Some((count, now));
+    }
+
     fn has_failed_since(&self, time: Time) -> bool {
         self.failed.is_some_and(|failed| failed > time)
     }
@@ -76,7 +107,7 @@ impl ResourceState {
     /// False if nothing is lost when it is forgotten.
     fn is_used_since(&self, time: Time) -> bool {
         let read = self.count.is_some_and(|(_, read)| read > time);
-        self.call.is_some() || read || self.has_failed_since(time)
+        self.call.is_some() || self.is_paused || read || self.has_failed_since(time)
     }
 }
 
@@ -85,6 +116,8 @@ impl Node for Operator {
     type State = Memory;
 
     const BY_GROUP: bool = false;
+
+    const TRAILER: Option<Trailer<Memory>> = Some(Trailer { write: write_trailer, read: read_trailer });
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
         match std::mem::take(&mut inputs[0]) {
@@ -149,7 +182,7 @@ impl Node for Operator {
         let mut flows = Vec::new();
         match outcome {
             Ok(count) => {
-                known.count = Some((count, cx.now));
+                known.observe(count, cx.now);
                 // Otherwise somebody else has changed it, and the point is judged again.
                 if let Some((old, new)) = change.filter(|(_, new)| *new == count)
                     && let Some(point) = known.waiting.pop_front()
@@ -229,6 +262,7 @@ impl Operator {
             let valid = known.count.filter(|(_, read)| cx.now.saturating_sub(*read) < COUNT_VALID_FOR);
             let change = match valid {
                 None => None,
+                Some(_) if known.is_paused => return known.waiting.clear(),
                 Some((count, _)) => {
                     match self.judge(cx, name, &mut memory.lambdas, &known.history, point, count) {
                         Some(new) => Some((count, new)),

@@ -7,6 +7,7 @@ use super::ends::State;
 use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::Set;
 use crate::edge::{Batch, Flow, Mark, Message};
+use crate::endpoint::EndpointRow;
 use crate::merge::order::InOrder;
 use crate::node::{Cx, Node};
 use crate::observed::Gap;
@@ -107,6 +108,10 @@ impl Node for BatchOperator {
         self.rules.mark(cx, states, input, &marks, |cx, set, group| out.extend(self.join(cx, set, group, 0)));
         let data = (!out.is_empty()).then(|| Message::Batches(out).into());
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
+    }
+
+    fn show(&self, states: &States<Self::State>) -> Vec<EndpointRow> {
+        self.rules.show_waiting(states)
     }
 
     fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {

@@ -5,10 +5,11 @@ use super::Rules;
 use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::{Set, Sets};
 use crate::edge::Mark;
+use crate::endpoint::EndpointRow;
 use crate::node::Cx;
 use crate::observed::Gap;
 use crate::state::States;
-use model::Time;
+use model::{Row, TagSet, Time, Value};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 /// All groups are scanned for idle parents at most this often within `idleTimeout`.
@@ -36,6 +37,26 @@ pub trait StorablePiece: Piece + Send + Serialize + DeserializeOwned + 'static {
 impl<P: Piece + Send + Serialize + DeserializeOwned + 'static> StorablePiece for P {}
 
 impl Rules {
+    /// One row with the number of each parent's points or batches that wait for a partner. There is none with `on`, whose
+    /// points wait elsewhere.
+    pub(super) fn show_waiting<P: StorablePiece>(&self, states: &States<State<P>>) -> Vec<EndpointRow> {
+        if !self.on.is_empty() {
+            return Vec::new();
+        }
+
+        let waiting = |source: usize| {
+            let sets = states.iter().flat_map(|(_, state)| state.sets.iter());
+            Some(Value::Int(sets.filter(|set| set.points[source].is_some()).count() as i64))
+        };
+        let row = Row {
+            name: "waiting".into(),
+            tags: TagSet::empty(),
+            columns: self.prefixes.iter().map(|prefix| prefix.as_str().into()).collect(),
+            values: vec![(0..self.sources()).map(waiting).collect()],
+        };
+        vec![EndpointRow { since: (0, 0), row: Some(row.into()) }]
+    }
+
     /// Handles marks of a parent. Calls `send` with the sets that are due and their group.
     pub(super) fn mark<P: StorablePiece>(
         &self,

@@ -9,6 +9,7 @@ use super::ends::State;
 use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::Set;
 use crate::edge::{Flow, Mark, Message, Run};
+use crate::endpoint::EndpointRow;
 use crate::merge::order::InOrder;
 use crate::node::{Cx, Node};
 use crate::observed::Gap;
@@ -89,6 +90,10 @@ impl Node for StreamOperator {
         self.rules.mark(cx, states, input, &marks, |_, set, group| joined.take(set, group, 0));
         let data = self.flow(cx, joined);
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
+    }
+
+    fn show(&self, states: &States<Self::State>) -> Vec<EndpointRow> {
+        self.rules.show_waiting(states)
     }
 
     fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {

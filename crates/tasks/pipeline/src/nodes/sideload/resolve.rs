@@ -1,6 +1,7 @@
 //! Looks up the values for the tags of a point. Points of one series have the same tags, so the results are
 //! cached by series.
 
+use super::classes::Classes;
 use super::content::Content;
 use super::convert::{convert, go_type};
 use crate::logfmt::pair;
@@ -27,6 +28,8 @@ pub(super) struct Lookup {
 pub(super) struct Rules {
     /// Templates of the places to search, which get the point's tags.
     pub order: Vec<Template>,
+    /// Only tables have rows for classes.
+    pub is_table: bool,
     pub fields: Vec<Lookup>,
     pub tags: Vec<Lookup>,
 }
@@ -46,6 +49,7 @@ pub(super) struct Resolution {
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     series: Vec<Option<CacheEntry>>,
+    classes: Option<Arc<Classes>>,
     /// Number of the current run.
     run: u32,
 }
@@ -64,6 +68,10 @@ pub(super) fn templates(sources: &[String]) -> Result<Vec<Template>, String> {
     sources.iter().map(|source| Template::text(source, "order").map_err(|error| error.to_string())).collect()
 }
 
+pub(super) fn classes<'r>(order: &[Template], rows: impl Iterator<Item = &'r str>) -> Classes {
+    Classes::new(&order.iter().map(Template::source).collect::<Vec<_>>(), rows)
+}
+
 impl Memory {
     /// Returns the results for each row.
     pub fn resolve(
@@ -73,6 +81,10 @@ impl Memory {
         rows: &Rows,
         series: &SeriesTable,
     ) -> Vec<Arc<Resolution>> {
+        let find_classes = || classes(&rules.order, content.places().into_iter().filter(|_| rules.is_table));
+        let classes = self.classes.get_or_insert_with(|| Arc::new(find_classes())).clone();
+        let resolve = |tags: &TagSet| Arc::new(rules.resolve(content, &classes, tags));
+
         match &rows.tags {
             TagColumn::Sets(sets) => {
                 let mut resolved: Vec<Arc<Resolution>> = Vec::with_capacity(sets.len());
@@ -80,7 +92,7 @@ impl Memory {
                     let same = at > 0 && sets[at - 1] == *tags;
                     resolved.push(match resolved.last() {
                         Some(last) if same => last.clone(),
-                        _ => Arc::new(rules.resolve(content, tags)),
+                        _ => resolve(tags),
                     });
                 }
                 resolved
@@ -91,15 +103,20 @@ impl Memory {
                     // The numbers of runs have wrapped around and would match old entries.
                     *self = Memory { run: 1, ..Memory::default() };
                 }
-                ids.iter().map(|&id| self.of_series(rules, content, id, &series.get(id).tags)).collect()
+                ids.iter().map(|&id| self.of_series(id, &series.get(id).tags, resolve)).collect()
             }
         }
     }
 
-    fn of_series(&mut self, rules: &Rules, content: &Content, id: u32, tags: &TagSet) -> Arc<Resolution> {
+    fn of_series(
+        &mut self,
+        id: u32,
+        tags: &TagSet,
+        resolve: impl Fn(&TagSet) -> Arc<Resolution>,
+    ) -> Arc<Resolution> {
         let at = id as usize;
         if at >= REMEMBERED {
-            return Arc::new(rules.resolve(content, tags));
+            return resolve(tags);
         }
         if at >= self.series.len() {
             self.series.resize_with(at + 1, || None);
@@ -111,7 +128,7 @@ impl Memory {
                 known.resolved.clone()
             }
             place => {
-                let resolved = Arc::new(rules.resolve(content, tags));
+                let resolved = resolve(tags);
                 *place = Some(CacheEntry { tags: tags.clone(), resolved: resolved.clone(), run: self.run });
                 resolved
             }
@@ -120,8 +137,8 @@ impl Memory {
 }
 
 impl Rules {
-    pub fn resolve(&self, content: &Content, tags: &TagSet) -> Resolution {
-        let order = match places(&self.order, tags) {
+    pub fn resolve(&self, content: &Content, classes: &Classes, tags: &TagSet) -> Resolution {
+        let order = match places(&self.order, classes, tags) {
             Ok(order) => order,
             Err(problem) => {
                 return Resolution { fields: Vec::new(), tags: tags.clone(), problems: vec![problem] };
@@ -153,7 +170,11 @@ impl Rules {
     }
 }
 
-pub(super) fn places(order: &[Template], tags: &TagSet) -> Result<Vec<String>, (NodeError, String)> {
+pub(super) fn places(
+    order: &[Template],
+    classes: &Classes,
+    tags: &TagSet,
+) -> Result<Vec<String>, (NodeError, String)> {
     let view = TagMap(tags);
     let place = |template: &Template| {
         let mut place = String::new();
@@ -164,5 +185,7 @@ pub(super) fn places(order: &[Template], tags: &TagSet) -> Result<Vec<String>, (
         })?;
         Ok(place)
     };
-    order.iter().map(place).collect()
+    let mut places = order.iter().map(place).collect::<Result<_, _>>()?;
+    classes.add(&mut places, tags);
+    Ok(places)
 }
