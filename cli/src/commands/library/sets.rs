@@ -49,5 +49,6 @@ fn keep_overrides(id: &str, task: &mut Map<String, Value>, installed: &Map<Strin
 }
 
 fn is_superseded(id: &str, name: &str, value: &Value) -> bool {
-    value.as_str().is_some_and(|value| SUPERSEDED.contains(&(id, name, value)))
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    SUPERSEDED.contains(&(id, name, &text))
 }

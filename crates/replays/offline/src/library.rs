@@ -17,8 +17,8 @@ macro_rules! files {
 /// describes what it detects.
 pub const GENERAL: Files = files!("templates" ".tick": "burn_rate" "disk_full_soon" "disk_usage" "error_ratio" "silent_host" "threshold" "week_over_week");
 
-const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio"
-    "metric_ratio" "metric_sum" "node_disk_usage" "node_forecast");
+const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio" "cpu_usage" "field_ratio"
+    "histogram_quantile" "metric_ratio" "metric_sum" "node_cpu" "node_disk_usage" "node_forecast" "percentile");
 
 /// Tasks for the metrics of one agent.
 pub struct Set {
@@ -63,13 +63,22 @@ pub const SETS: &[Set] = &[
         name: "containers",
         database: "telegraf",
         measurement: "docker_container_status",
-        tasks: files!("tasks" ".yaml": "container-memory" "container-oom" "container-restarts" "container-unhealthy"),
+        tasks: files!("tasks" ".yaml": "container-failed" "container-memory" "container-oom" "container-restarts"
+            "container-unhealthy"),
     },
 ];
 
-/// What earlier releases installed and the sets no longer have: a task, a variable or `template-id`, and its value. Installing
-/// again replaces these, and keeps any other difference as the user's.
+/// What earlier releases installed and the sets no longer have: a task, a variable or `template-id`, and its value, in JSON
+/// unless it is a string. Installing again replaces these, and keeps any other difference as the user's.
 pub const SUPERSEDED: &[(&str, &str, &str)] = &[
+    ("node-cpu", "template-id", "metric_sum"),
+    ("node-cpu", "cumulative", "true"),
+    ("node-cpu", "filter", r#""mode" == 'idle'"#),
+    ("node-cpu", "groups", r#"[{"type":"string","value":"instance"}]"#),
+    ("node-cpu", "subject", r#"CPU usage on {{ index .Tags "instance" }}"#),
+    ("node-cpu", "value", r#"100.0 * (1.0 - "sum" / float("count"))"#),
+    ("telegraf-cpu", "template-id", "threshold"),
+    ("telegraf-cpu", "value", r#"100.0 - "usage_idle""#),
     ("telegraf-disk", "template-id", "threshold"),
     ("telegraf-disk", "filter", r#"(!isPresent("mode") OR "mode" != 'ro')"#),
     ("telegraf-disk-forecast", "filter", r#"(!isPresent("mode") OR "mode" != 'ro')"#),

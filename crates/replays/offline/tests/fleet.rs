@@ -1,4 +1,4 @@
-//! The library's sets for Telegraf and containers on a generated fleet: they page for ten incidents, and for nothing else.
+//! The library's sets for Telegraf and containers on a generated fleet: they page for eleven incidents, and for nothing else.
 //!
 //! `FARAD_WEEK=1` runs a week of 200 hosts instead of half a day of 12.
 
@@ -18,7 +18,7 @@ const START: i64 = 1_767_225_600;
 const DAY: i64 = 1440;
 
 /// The IDs of the alerts that must fire, each once. Host N has incident N.
-const INCIDENTS: [&str; 10] = [
+const INCIDENTS: [&str; 11] = [
     "telegraf-cpu host=h0",
     "telegraf-memory host=h1",
     "telegraf-load host=h2",
@@ -29,6 +29,7 @@ const INCIDENTS: [&str; 10] = [
     "container-oom container_name=app,engine_host=h7",
     "container-unhealthy container_name=app,engine_host=h8",
     "container-restarts container_name=app,engine_host=h9",
+    "container-failed container_name=app,engine_host=h10",
 ];
 
 struct Fleet {
@@ -86,7 +87,12 @@ impl Moment<'_> {
             if self.has(0) || is_rebooting || is_around_stall { 0.5 } else { 40.0 + 30.0 * self.noise };
 
         if self.since(100) != 4 && !is_stalled {
-            self.write("cpu", ",cpu=cpu-total", &format!("usage_idle={idle}"));
+            // A backup waits for its disk. Some systems do not report that time.
+            let fields = match self.since(300) {
+                0..40 if self.host % 2 == 1 => "usage_idle=1,usage_iowait=94".to_owned(),
+                _ => format!("usage_idle={idle}"),
+            };
+            self.write("cpu", ",cpu=cpu-total", &fields);
             self.write("cpu", ",cpu=cpu0", "usage_idle=0");
         }
 
@@ -136,13 +142,23 @@ impl Moment<'_> {
     fn containers(&mut self) {
         let now = (START + self.minute * 60) * 1_000_000_000;
         let is_looping = self.has(9);
-        let status = if self.has(7) { "exited" } else { "running" };
+        let exit_code = if self.has(7) {
+            Some(137)
+        } else if self.has(10) {
+            Some(1)
+        } else {
+            // It is stopped for maintenance every day.
+            (self.since(400) < 15).then_some(143)
+        };
+        let status = if exit_code.is_some() { "exited" } else { "running" };
         let tags = format!(",container_name=app,container_status={status}");
 
         // It has restarted a few times in its life, and does so once a day.
         let age = if is_looping { 0 } else { self.since(30) };
         let started = now - age * 60_000_000_000;
-        let fields = format!("oomkilled={},restart_count=5i,started_at={started}i", self.has(7));
+        let code = exit_code.unwrap_or(0);
+        let fields =
+            format!("exitcode={code}i,oomkilled={},restart_count=5i,started_at={started}i", self.has(7));
         self.write("docker_container_status", &tags, &fields);
 
         let health = if self.has(8) || (age < 2 && !is_looping) { "unhealthy" } else { "healthy" };
