@@ -40,6 +40,11 @@ const RULES: &[(&str, &str)] = &[
         ".measurement('disk').groupBy(*)|eval(lambda: float(\"percent\")).as('v')|log()",
         "they have used, host, path",
     ),
+    (
+        ".measurement('uneven')|shift(1ns)|join(stream|from().measurement('uneven')).as('a', 'b')|log()",
+        "set .tolerance()",
+    ),
+    (".measurement('uneven')|shift(1h)|join(stream|from().measurement('uneven')).as('a', 'b')|log()", ""),
 ];
 
 fn post(server: &Server, path: &str, body: &Value) {
@@ -73,7 +78,8 @@ fn only_rules_that_cannot_work_have_a_warning() {
         let scraped =
             ["a_bytes", "b_bytes"].map(|name| format!("{name},__name__={name},instance=i value=1 {time}\n"));
         let lines = format!(
-            "disk,host=a,path=/var used=99 {time}\ndisk,host=a,path=/ used=1 {time}\nhttp_4xx n=1 {time}\n"
+            "disk,host=a,path=/var used=99 {time}\ndisk,host=a,path=/ used=1 {time}\nhttp_4xx n=1 {time}\n\
+             uneven n=1 {time}0\n"
         );
         server.write("db", "rp", &[lines, scraped.concat()].concat());
     }
@@ -122,4 +128,28 @@ fn variables_rows_and_keys_that_nothing_reads_are_named() {
     assert!(site.kapacitor(&["vet", "-strict", &file]).contains(warning));
     assert!(site.try_kapacitor(&["apply", "-f", &file]).stderr.contains(warning));
     assert!(site.kapacitor(&["show", "t"]).contains(warning));
+}
+
+#[test]
+fn output_that_a_subscription_sends_back_has_a_warning() {
+    let site = Site::new();
+    site.configure(
+        "[[influxdb]]\nurls = ['http://127.0.0.1:1']\n[influxdb.excluded-subscriptions]\ndirect = ['rp']\n",
+    );
+    let server = site.start();
+
+    let tasks = [
+        ("db", "|influxDBOut()", true),
+        ("db", "|influxDBOut().database('db').measurement('m')", true),
+        ("db", "|influxDBOut().measurement('mean')", false),
+        ("db", "|influxDBOut().retentionPolicy('long')", false),
+        ("db", ".where(lambda: !isPresent(\"copy\"))|influxDBOut().tag('copy', '1')", false),
+        ("direct", "|influxDBOut()", false),
+    ];
+    for (number, (db, nodes, is_warned)) in tasks.into_iter().enumerate() {
+        let id = format!("t{number}");
+        let script = format!("dbrp \"{db}\".\"rp\"\nstream|from().measurement('m'){nodes}");
+        post(&server, "tasks", &json!({"id": id, "script": script, "status": "enabled"}));
+        assert_eq!(site.kapacitor(&["show", &id]).contains("sends the output back"), is_warned, "{script}");
+    }
 }

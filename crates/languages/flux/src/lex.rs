@@ -14,7 +14,7 @@ pub(crate) enum Kind {
 }
 
 /// Words after which a slash begins a regular expression.
-const OPERATORS: [&str; 8] = ["and", "or", "not", "return", "if", "then", "else", "exists"];
+pub(crate) const OPERATORS: [&str; 8] = ["and", "or", "not", "return", "if", "then", "else", "exists"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Token<'s> {

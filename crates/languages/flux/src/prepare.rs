@@ -3,7 +3,6 @@
 
 use crate::lex::{Kind, Token, quote, tokens};
 use crate::record::members;
-use crate::result_write::ResultWrite;
 use std::collections::BTreeMap;
 use template::number::format_time_rfc3339nano;
 
@@ -26,8 +25,6 @@ pub struct PreparedScript {
     pub token: String,
     pub org: String,
     pub org_id: String,
-    /// For an InfluxDB that has no `to()`.
-    pub result_write: Option<ResultWrite>,
 }
 
 /// `succeeded` is the time of the last successful run, in nanoseconds.
@@ -97,7 +94,6 @@ pub fn prepare_script(
     }
 
     prepared.query.push_str(&script[end..]);
-    prepared.result_write = ResultWrite::of(&prepared.query)?;
     Ok(prepared)
 }
 
@@ -159,10 +155,7 @@ mod tests {
 
     fn made(script: &str) -> PreparedScript {
         let secrets = BTreeMap::from([("T".to_owned(), "a$\"b".to_owned())]);
-        PreparedScript {
-            result_write: None,
-            ..prepare_script(script, &secrets, Some(1_000_000_000)).expect("valid")
-        }
+        prepare_script(script, &secrets, Some(1_000_000_000)).expect("valid")
     }
 
     #[test]

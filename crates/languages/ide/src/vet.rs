@@ -71,6 +71,11 @@ pub static RULES: &[Rule] = &[
         about: "an alert on a percentile that has the tags of one sample",
         check: alerts::sample_tags,
     },
+    Rule {
+        code: "V022",
+        about: "counts or sums of intervals that the query's range cuts",
+        check: rhythm::partial_intervals,
+    },
 ];
 
 /// A script with what is known of the points between its nodes.

@@ -2,6 +2,7 @@
 
 use super::{Findings, Flow};
 use crate::recorder::Step;
+use influxql::ast::Expr as Column;
 use tick::Value;
 
 fn shown(ns: i64) -> String {
@@ -24,6 +25,33 @@ pub fn gaps(flow: &Flow<'_>, found: &mut Findings) {
                 shown(every - period)
             );
             found.at(call, message, "Make the period at least as long as every.");
+        }
+    }
+}
+
+/// The interval by which a query groups, if it selects something that grows with the length of an interval.
+fn counted_interval(query: &Step) -> Option<i64> {
+    let select = influxql::parse(query.call.strings().next()?).ok()?;
+    let is_total = |name: &str| name.eq_ignore_ascii_case("count") || name.eq_ignore_ascii_case("sum");
+    select.fields.iter().find(|field| matches!(&field.expr, Column::Call { name, .. } if is_total(name)))?;
+
+    query.property("groupBy")?.args.iter().find_map(|arg| match arg.value {
+        Value::Duration(every) | Value::TimeDimension { every, .. } => Some(every),
+        _ => None,
+    })
+}
+
+pub fn partial_intervals(flow: &Flow<'_>, found: &mut Findings) {
+    for (at, query) in flow.steps().filter(|(_, step)| step.kind == "query") {
+        let is_aligned = ["align", "alignGroup", "cron"].iter().any(|name| query.property(name).is_some());
+        // The parts of intervals add up to the whole period.
+        let is_only_summed = flow.steps().all(|(_, step)| step.kind == "sum" || !step.parents.contains(&at));
+        if let Some(interval) = counted_interval(query).filter(|_| !is_aligned && !is_only_summed) {
+            let message = format!(
+                "The query's range cuts its first and last interval of {}, so their counts and sums are too low.",
+                shown(interval)
+            );
+            found.at(&query.call, message, "Add .align() or .alignGroup().");
         }
     }
 }

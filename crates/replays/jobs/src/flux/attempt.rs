@@ -5,7 +5,7 @@ use catalog::{FluxRun, FluxTask};
 use config::Config;
 use config::tables::Fluxtask;
 use effects::clusters::{Clusters, response_allowance};
-use flux::PreparedScript;
+use flux::{PreparedScript, ResultWrite};
 use influx::{Cluster, Credentials, Flux, Settings};
 use limits::{Failure, permanent};
 use member::host::Host;
@@ -32,20 +32,24 @@ pub async fn attempt(
         given => given,
     };
 
-    let executed = async {
-        let written = match &sent.result_write {
-            Some(written) if write_back::is_needed(&cluster).await? => Some(written),
-            _ => None,
-        };
-        let query = written.map_or(&sent.query, |written| &written.query);
+    let send = async |query: &str| {
         let response = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
-        let mut response =
-            response.with_allowance(response_allowance(&clusters.response_budget, UNCOUNTED_RESPONSE_BYTES));
-        let Some(written) = written else { return response.finish().await };
+        let allowance = response_allowance(&clusters.response_budget, UNCOUNTED_RESPONSE_BYTES);
+        Ok::<_, influx::Error>(response.with_allowance(allowance))
+    };
 
-        while let Some(series) = response.next().await? {
-            write_back::write(&cluster, &written.bucket, &series).await?;
-            response.release();
+    let executed = async {
+        let writes = ResultWrite::all(&sent.query);
+        if writes.as_ref().is_ok_and(Vec::is_empty) || !write_back::is_needed(&cluster).await? {
+            return send(&sent.query).await?.finish().await;
+        }
+
+        for write in writes.map_err(influx::Error::Query)? {
+            let mut response = send(&write.query).await?;
+            while let Some(series) = response.next().await? {
+                write_back::write(&cluster, &write.bucket, &series).await?;
+                response.release();
+            }
         }
         Ok(())
     };

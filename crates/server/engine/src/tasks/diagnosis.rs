@@ -2,8 +2,10 @@
 //!
 //! A rule that waits for a rare event looks like one that cannot fire, so each diagnosis needs evidence of an error.
 
+mod feedback;
 mod groups;
 mod input;
+mod joins;
 
 use super::TaskView;
 use crate::engine::Engine;
@@ -99,7 +101,9 @@ impl Engine {
         found.extend(writes.rule_failures.get(&task.id).cloned());
         found.extend(input::misspelled_references(&evidence));
         found.extend(groups::absent_tags(&evidence));
-        found.extend(groups::unmatched_joins(&evidence));
+        let joins = joins::silent_joins(&evidence);
+        found.extend(joins.iter().filter(|join| !join.is_shifted).map(|join| join.warning(&evidence)));
+        found.extend(feedback::own_output(task, &self.host.effects.influx.load()));
         found.extend(without_receiver(&self.catalog(), task));
         found
     }
@@ -107,7 +111,16 @@ impl Engine {
     /// All diagnoses. This asks the other members and the shards.
     pub async fn diagnose(&self, view: &TaskView) -> Vec<String> {
         let Some(task) = executing(view) else { return Vec::new() };
-        let mut found = self.diagnose_with(view, &self.writes_for(Some(task.id.clone())).await);
+        let writes = self.writes_for(Some(task.id.clone())).await;
+        let mut found = self.diagnose_with(view, &writes);
+
+        let evidence = Evidence { view, task, arrivals: &writes.arrivals };
+        for join in joins::silent_joins(&evidence).iter().filter(|join| join.is_shifted) {
+            let (waiting, missing) = self.shown(&task.id, join.node).await;
+            if missing.is_empty() && join.has_dropped_input(&waiting) {
+                found.push(join.warning(&evidence));
+            }
+        }
 
         for node in groups::shared_alerts(task) {
             let (rows, _) = self.shown(&task.id, node).await;

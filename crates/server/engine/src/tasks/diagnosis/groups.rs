@@ -1,4 +1,4 @@
-//! Groupings that merge series which differ, or that separate points which are to be joined.
+//! Groupings that merge series which differ.
 
 use super::Evidence;
 use super::input::is_typo;
@@ -7,13 +7,7 @@ use pipeline::Task;
 use pipeline::nodes::alert::{Alert, CONFLICT};
 
 /// The tag with the name of a scraped metric.
-const METRIC_NAME: &str = "__name__";
-
-/// Messages of each parent after which a join should have matched.
-const JOIN_INPUT_MIN: u64 = 10;
-
-/// Nodes below which a join may match rarely, or only much later.
-const SELECTIVE: [&str; 5] = ["alert", "changeDetect", "sample", "shift", "where"];
+pub(super) const METRIC_NAME: &str = "__name__";
 
 /// The `from` nodes whose points have none of the grouping tags, or a misspelled one. One absent tag of several often does
 /// no harm.
@@ -42,43 +36,6 @@ pub(super) fn absent_tags(evidence: &Evidence<'_>) -> Vec<String> {
         ))
     };
     task.sources.iter().filter_map(diagnosis).collect()
-}
-
-/// The joins that have had much input from all parents, and no output.
-pub(super) fn unmatched_joins(evidence: &Evidence<'_>) -> Vec<String> {
-    let task = evidence.task;
-    let diagnosis = |at: usize| {
-        let node = &task.graph.nodes[at];
-        let has_input = || node.parents.iter().all(|parent| evidence.emitted(*parent) >= JOIN_INPUT_MIN);
-        if node.kind.name != "join" || evidence.emitted(at) > 0 || !has_input() {
-            return None;
-        }
-
-        let sources = evidence.sources_above(at);
-        let filters_fields = sources.iter().any(|source| {
-            let mut read = source.filter.iter().flat_map(|filter| filter.references());
-            read.any(|name| evidence.samples(source).any(|sample| sample.fields.contains_key(name)))
-        });
-
-        let is_selective = |above: &usize| SELECTIVE.contains(&task.graph.nodes[*above].kind.name);
-        if filters_fields || task.graph.above(at).iter().any(is_selective) {
-            return None;
-        }
-
-        let by = &task.operators[at].as_ref()?.by_in;
-        let is_scraped = sources
-            .iter()
-            .flat_map(|source| evidence.samples(source))
-            .any(|sample| sample.tags.contains_key(METRIC_NAME));
-
-        let remedy = if by.all && is_scraped && !by.exclude.iter().any(|tag| &**tag == METRIC_NAME) {
-            "its groups differ in the tag __name__; use |groupBy(*).exclude('__name__') above it"
-        } else {
-            "points match only in the same group and at the same time; check the grouping, or set .tolerance()"
-        };
-        Some(format!("{} has never matched: {remedy}", task.names[at]))
-    };
-    (0..task.names.len()).filter_map(diagnosis).collect()
 }
 
 /// The alert nodes whose groups can have several series.
