@@ -28,7 +28,8 @@ pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<
     // A broken line often causes errors in the next ones, so only the first is reported.
     if let Some(error) = errors.first() {
         let span = error.span().unwrap_or(0..0);
-        let help = missing_quotes(text, span.start);
+        let space = files::non_breaking_space(text, walk.line(span.start)).map(str::to_owned);
+        let help = space.or_else(|| missing_quotes(text, span.start));
         walk.problem(span, format!("not valid TOML: {}", error.message()), help);
     }
 

@@ -199,6 +199,7 @@ fn problems_in_a_file() {
                 "line 5: http.log-enabled must be true or false, found the number 3",
             ],
         ),
+        ("hostname =\u{a0}\"a\"", &["line 1: not valid TOML: TODO"]),
         ("[http\nx", &["line 2: not valid TOML: unclosed table, expected `]`"]),
     ];
 

@@ -15,7 +15,7 @@ pub use directory::{extension, find};
 pub use document::{Document, bare_duration_warning, respell};
 pub use lines::Lines;
 pub use setting_error::SettingError;
-pub use syntax::SyntaxError;
+pub use syntax::{SyntaxError, non_breaking_space};
 pub use text::{Decoder, EncodingError, Utf8Reader, decode, encode_like, to_utf8};
 
 use std::fs::File;

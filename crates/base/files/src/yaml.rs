@@ -121,17 +121,11 @@ fn explain(text: &str, error: &Error) -> SyntaxError {
     let (line, column) = error.location().map_or((0, 0), |at| (at.line() as usize, at.column() as usize));
     let row = text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
     let original = UserMessageFormatter.format_message(error.original_error());
-    let has_nbsp = text
-        .lines()
-        .skip(line.saturating_sub(2))
-        .take(2)
-        .any(|row| row.contains(":\u{a0}") || row.starts_with('\u{a0}'));
+    if let Some(advice) = crate::non_breaking_space(text, line) {
+        return SyntaxError { line, column, message: advice.to_owned() };
+    }
 
     let message = match error.original_error() {
-        Error::ExternalMessage { .. } if has_nbsp => {
-            "this line or the one above has a non-breaking space, as from a web page: use ordinary spaces"
-                .to_owned()
-        }
         Error::MultipleDocuments { .. } => {
             "a file can hold only one YAML document: move what follows --- into a file of its own".to_owned()
         }
@@ -199,6 +193,18 @@ mod tests {
         assert_eq!(spelled["host"], json!({"team": "NO", "on": ["007", "1.10", "x", null, "0x10"]}));
         assert_eq!(spelled["1"], "1e3");
         assert_eq!(spelling("a: !!int 5", &json!({"a": 5})), Value::Null);
+    }
+
+    #[test]
+    fn a_non_breaking_space_is_named_where_it_makes_a_value_of_another_type() {
+        type Sections = std::collections::BTreeMap<String, std::collections::BTreeMap<String, u32>>;
+        for text in ["a:\u{a0}1\n", "a:\n\u{a0}\u{a0}b: 1\n", "a:\n  b:\u{202f}1\n"] {
+            let error = parse::<Sections>(text).expect_err(text).to_string();
+            assert!(error.contains("non-breaking space"), "{text}: {error}");
+        }
+
+        let error = parse::<Sections>("a: 'x\u{a0}y'\n").expect_err("a string").to_string();
+        assert!(!error.contains("non-breaking space"), "{error}");
     }
 
     #[test]

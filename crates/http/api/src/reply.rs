@@ -154,7 +154,8 @@ impl Reply {
 
     /// An error in JSON, its text under both names that Kapacitor uses.
     pub fn error(status: StatusCode, text: &str) -> Reply {
-        Reply { status, ..Reply::object(api_types::Error { error: text.into(), message: text.into() }) }
+        let text = abridged(text);
+        Reply { status, ..Reply::object(api_types::Error { error: text.clone(), message: text }) }
     }
 
     pub fn bad_request(text: &str) -> Reply {
@@ -168,7 +169,7 @@ impl Reply {
 
     /// An error of `/write`: the bare text and a newline.
     pub fn text(status: StatusCode, text: &str) -> Reply {
-        Reply::new(status, Content::Json, format!("{text}\n"))
+        Reply::new(status, Content::Json, format!("{}\n", abridged(text)))
     }
 
     /// 301 to another path.
@@ -247,4 +248,23 @@ impl IntoResponse for Reply {
         response.extensions_mut().insert(self);
         response
     }
+}
+
+/// A longer line of an error can only be one that quotes a large input.
+const ERROR_LINE_BYTES_MAX: usize = 1000;
+
+/// What stays of such a line at each end. The cause is usually at one of them.
+const ERROR_LINE_BYTES_KEPT: usize = 300;
+
+fn abridged(error: &str) -> String {
+    let abridge = |line: &str| {
+        if line.len() <= ERROR_LINE_BYTES_MAX {
+            return line.to_owned();
+        }
+
+        let head = line.floor_char_boundary(ERROR_LINE_BYTES_KEPT);
+        let tail = line.ceil_char_boundary(line.len() - ERROR_LINE_BYTES_KEPT);
+        format!("{} [{} more bytes] {}", &line[..head], tail - head, &line[tail..])
+    };
+    error.split_inclusive('\n').map(abridge).collect()
 }

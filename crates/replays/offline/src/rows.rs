@@ -9,7 +9,7 @@ use std::path::Path;
 /// empty rows.
 pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     let mut rows = if table::is_table(&files::extension(path)) {
-        table::named_rows(text)?
+        table::named_rows(text, warnings)?
     } else {
         yaml(text, warnings)?
     };
@@ -61,6 +61,19 @@ mod tests {
             "\twarn\tcrit\tteam\tinfo\n 007 \t90\t99.50\ta, b\t-\ncpu/db1\tn/a\t1200\t007\tN/A",
         ] {
             assert_eq!(csv(text), Ok(expected.clone()), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_spreadsheet_error_sets_no_value_and_is_reported_with_its_row() {
+        for error in ["#REF!", "#N/A", "#NAME?", "#DIV/0!", "#BEZUG!", "Err:502"] {
+            let text = format!("row,warn,channel\na,80,#ops\nb,{error},#db\n");
+            let mut warnings = Vec::new();
+            let rows = read(Path::new("t.csv"), &text, &mut warnings).map(Value::from);
+
+            assert_eq!(rows, Ok(json!({"a": {"channel": "#ops", "warn": 80}, "b": {"channel": "#db"}})));
+            let expected = format!("line 3: the row \"b\" has the spreadsheet error {error} as \"warn\"");
+            assert!(matches!(&warnings[..], [warning] if warning.starts_with(&expected)), "{warnings:?}");
         }
     }
 

@@ -4,7 +4,7 @@ use super::layout::Table;
 use super::numbers::{self, DecimalMark};
 use serde_json::{Map, Value};
 
-pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
+pub(crate) fn named_rows(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     // Some programs leave the header of the first column empty.
     let text = text.strip_prefix(['\t', ',', ';']).map_or_else(|| text.to_owned(), |_| format!("row{text}"));
     let is_header = |names: &[&str]| {
@@ -27,17 +27,24 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
     let mut rows = Map::new();
     for row in &table.rows {
         let wrong = |why: &str| format!("line {}: {why}", row.line);
+        let name = &row.cells[0];
+        for (key, cell) in table.header.iter().zip(&row.cells) {
+            if numbers::is_spreadsheet_error(cell) {
+                warnings.push(wrong(&format!(
+                    "the row {name:?} has the spreadsheet error {cell} as {key:?}: correct its formula, or empty the cell"
+                )));
+            }
+        }
+
         let mut values = Map::new();
-        for (column, cell) in
-            columns.iter().map(|column| (*column, &row.cells[*column])).filter(|(_, cell)| !cell.is_empty())
-        {
+        let is_set = |(_, cell): &(usize, &str)| !cell.is_empty() && !numbers::is_spreadsheet_error(cell);
+        for (column, cell) in columns.iter().map(|column| (*column, &row.cells[*column])).filter(is_set) {
             let key = Some(&table.header[column]).filter(|key| !key.is_empty());
             let key = key.ok_or_else(|| wrong("a value is in a column without a name"))?;
             let mark = numeric.iter().position(|other| *other == column).map(|at| marks[at]);
             values.insert(key_name(key), mark.map_or_else(|| text_value(cell), |mark| number(cell, mark)));
         }
 
-        let name = &row.cells[0];
         if name.is_empty() {
             return Err(wrong("the row has no name in its first column"));
         }

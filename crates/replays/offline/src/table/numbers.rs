@@ -5,8 +5,7 @@ use crate::notation::value_from;
 use model::Value;
 
 /// What exports write for a missing value, in lower case.
-const MISSING: [&str; 12] =
-    ["-", "–", "—", "na", "n/a", "#n/a", "#div/0!", "#value!", "#ref!", "nan", "null", "undefined"];
+const MISSING: [&str; 8] = ["-", "–", "—", "na", "n/a", "nan", "null", "undefined"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum DecimalMark {
@@ -37,7 +36,18 @@ pub(super) fn value(cell: &str, mark: DecimalMark) -> Option<Value> {
 }
 
 pub(super) fn is_missing(cell: &str) -> bool {
-    MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell))
+    is_spreadsheet_error(cell) || MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell))
+}
+
+/// The result of a formula that has failed, in any language: `#REF!`, `#NAME?`, `#BEZUG!`, or LibreOffice's `Err:502`.
+pub(super) fn is_spreadsheet_error(cell: &str) -> bool {
+    if let Some(code) = cell.strip_prefix("Err:") {
+        return code.parse::<u16>().is_ok();
+    }
+
+    let Some(name) = cell.strip_prefix('#') else { return false };
+    let is_not_available = ["N/A", "N/D", "NV"].iter().any(|known| known.eq_ignore_ascii_case(name));
+    is_not_available || (name.ends_with(['!', '?']) && !name.contains(char::is_whitespace))
 }
 
 /// True if a column has numbers, and otherwise only missing values.
