@@ -2,7 +2,7 @@
 
 mod ack;
 mod alerts;
-mod apply;
+pub(crate) mod apply;
 mod backup;
 mod complete;
 mod define;

@@ -3,6 +3,7 @@
 
 mod compare;
 mod complete;
+mod drift;
 mod help;
 mod import;
 mod leader;

@@ -2,7 +2,7 @@
 
 use std::env;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, stderr, stdin, stdout};
+use std::io::{self, BufRead, BufReader, IsTerminal, Write, stderr, stdin, stdout};
 use std::os::fd::AsFd;
 use std::process::Command;
 use std::sync::Arc;
@@ -57,6 +57,13 @@ impl Surroundings {
     /// Whether the user can be prompted.
     pub fn is_interactive(&self) -> bool {
         self.stdin.as_deref().is_some_and(File::is_terminal)
+    }
+
+    /// Asks the user a question, to which the default answer is no.
+    pub fn confirms(&self, err: &mut dyn Write, question: &str) -> io::Result<bool> {
+        write!(err, "{question} [y/N] ")?;
+        err.flush()?;
+        Ok(matches!(self.read_line()?.trim(), "y" | "Y" | "yes"))
     }
 
     /// All of standard input.

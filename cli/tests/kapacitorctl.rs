@@ -135,14 +135,16 @@ fn a_kapacitor_database_is_imported() {
     let path = file.path().to_str().unwrap();
     let response = |status, body: &str| (status, body.to_owned());
     let fake = Fake::start(vec![
-        response(200, r#"{"tasks": [{"id": "named"}]}"#),
-        response(200, r#"{"templates": []}"#),
         response(200, r#"{"restored": 1}"#),
         response(204, ""),
         response(404, r#"{"error": "unknown handler"}"#),
         response(200, "{}"),
+        response(404, r#"{"error": "no template exists"}"#),
         response(200, "{}"),
+        response(404, r#"{"error": "no task exists"}"#),
         response(400, r#"{"error": "missing value for var"}"#),
+        response(200, r#"{"id": "named", "script": "stream|from()"}"#),
+        response(404, r#"{"error": "no task exists"}"#),
         response(200, "{}"),
         response(200, r#"{"tasks": []}"#),
         response(201, "{}"),
@@ -155,7 +157,7 @@ setting    smtp           taken
 handler    cpu/log        taken
 template   generic        taken
 task       from-template  refused   missing value for var
-task       named          known     it already exists and was left unchanged
+task       named          known     it differs and was left unchanged: -update replaces it
 task       plain          taken
 task       spoilt         left out  it cannot be read: it is damaged, or too long
 flux task  hourly         taken
@@ -164,10 +166,10 @@ flux task  hourly         taken
     let refused = "Error: the server rejected 1 object: fix the errors above and import again\n";
     assert_eq!((code, err.as_str()), (1, refused));
     let requests = fake.requests();
-    assert!(requests[2].starts_with("POST /kapacitor/v1/alerts/topics/cpu/events\n"), "{}", requests[2]);
-    assert!(requests[3].starts_with("POST /kapacitor/v1/config/smtp/\n"), "{}", requests[3]);
-    assert!(requests[8].contains(r#""status":"disabled""#), "{}", requests[8]);
-    assert!(requests[10].contains(r#""status":"inactive""#), "{}", requests[10]);
+    assert!(requests[0].starts_with("POST /kapacitor/v1/alerts/topics/cpu/events\n"), "{}", requests[0]);
+    assert!(requests[1].starts_with("POST /kapacitor/v1/config/smtp/\n"), "{}", requests[1]);
+    assert!(requests[10].contains(r#""status":"disabled""#), "{}", requests[10]);
+    assert!(requests[12].contains(r#""status":"inactive""#), "{}", requests[12]);
 
     let missing = format!("{path}.missing");
     let (code, _, err) = run(&["import", &missing], &surroundings());

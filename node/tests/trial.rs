@@ -211,6 +211,7 @@ fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_m
         (2, "planted differs 0, quiet unproven 0, same agrees 2".to_owned())
     );
     assert_eq!(report["tasks"][0]["differences"][0]["kind"], "level");
+    assert_eq!(report["definitions"], json!([{"type": "task", "id": "planted", "kind": "definition"}]));
 
     // The servers differ in every way at the cutover, and an edit has renumbered an alert node.
     let edited = threshold(&receiver.url(), "m", 5).replace("|alert()", "|default().field('z', 1)|alert()");
@@ -292,4 +293,111 @@ fn an_imported_alert_recovers_only_on_evidence() {
             && of_bad.count() == 4,
         "{times:?}"
     );
+}
+
+#[test]
+fn edits_during_the_trial_are_reported_and_can_be_imported() {
+    let site = Site::new();
+    let _server = site.start_with(&["-trial"]);
+    let database = site.path("kapacitor.db");
+    std::fs::write(&database, test_support::kapacitor_db::example(true, 100, "/dev/null")).expect("written");
+    let database = database.to_str().expect("a text");
+    assert_eq!(kapacitorctl(&site, &["import", database]).0, 0);
+    assert!(!kapacitorctl(&site, &["import", database]).1.contains("differs"));
+
+    site.kapacitor(&[
+        "define",
+        "plain",
+        "-tick",
+        &site.save("plain.tick", "stream|from().measurement('other')"),
+    ]);
+    site.kapacitor(&["enable", "named"]);
+    site.kapacitor(&["delete", "topic-handlers", "cpu", "log"]);
+    let (code, out) = kapacitorctl(&site, &["trial", "end", "-strict", database]);
+    for line in [
+        "task plain differs",
+        "task named is enabled on only one",
+        "handler cpu/log exists only on Kapacitor",
+    ] {
+        assert!(code == 1 && out.contains(line), "{line}: {out}");
+    }
+
+    assert_eq!(kapacitorctl(&site, &["import", database]).1.matches("it differs").count(), 2);
+    assert_eq!(kapacitorctl(&site, &["import", "-update", database]).1.matches(" updated").count(), 2);
+    let (code, out) = kapacitorctl(&site, &["trial", "end", "-strict", database]);
+    assert!(code == 0 && !out.contains("differ"), "{out}");
+}
+
+#[test]
+fn a_running_task_continues_the_alerts_that_are_imported_later() {
+    let site = Site::new();
+    let server = site.start_with(&["-trial"]);
+    define(&server, "t", &format!("{}.topic('shared')", threshold("", "m", 5).replace(".post('')", "")));
+    server.write("db", "rp", "m,host=a v=1 100\nm,host=b v=9 100");
+    until("the task's own alert", || get(&server, "/alerts")["total"] == 1);
+
+    let state = json!({"level": "CRITICAL", "time": "1970-01-01T00:01:00Z"});
+    let events = json!({"events": [{"id": "a", "state": state}, {"id": "of another task", "state": state}]});
+    let response = server.request("POST", "/kapacitor/v1/alerts/topics/shared/events", &events.to_string());
+    assert_eq!(serde_json::from_str::<Value>(&response.body).expect("JSON")["restored"], 2);
+
+    let mut time = 100;
+    until("the recovery of the imported alert", || {
+        time += 1;
+        server.write("db", "rp", &format!("m,host=a v=1 {time}"));
+        get(&server, "/alerts")["total"] == 2
+    });
+}
+
+/// Kapacitor's topics keep the last event that was sent.
+#[test]
+fn a_comparison_ignores_events_that_no_receiver_gets() {
+    let site = Site::new();
+    let server = site.start_with(&["-trial"]);
+    let alert = |name: &str, properties: &str| {
+        let head =
+            format!("stream|from().measurement('{name}').groupBy('host')|alert().id('{{{{ .Tags.host }}}}')");
+        define(&server, name, &format!("{head}.crit(lambda: \"v\" > 5).topic('{name}'){properties}"));
+    };
+    alert("once", ".noRecoveries()");
+    alert("down", ".inhibit('service', 'host')");
+    alert("inhibited", ".category('service')");
+    alert("sent", ".category('service')");
+
+    let firing = |count: u64| until("the alerts", || get(&server, "/alerts")["total"] == count);
+    server.write("db", "rp", "once,host=a v=9 100\ndown,host=a v=9 100");
+    firing(2);
+    server.write("db", "rp", "once,host=a v=1 101\ninhibited,host=a v=9 101\nsent,host=a v=9 101");
+    until("the later events", || {
+        get(&server, "/trial/tasks")["unannounced"].as_array().map(Vec::len) == Some(3)
+    });
+
+    let old = http::Server::start(|request| {
+        let path = request.target().split('?').next().unwrap_or_default();
+        let names = ["once", "down", "inhibited", "sent"];
+        let event =
+            |time: &str| json!({"events": [{"id": "a", "state": {"level": "CRITICAL", "time": time}}]});
+        let body = match path.trim_start_matches("/kapacitor/v1") {
+            "/tasks" => json!({"tasks": names.map(|id| json!({"id": id, "status": "enabled"}))}),
+            "/templates" => json!({"templates": []}),
+            "/alerts/topics" if !request.target().contains("pattern") => {
+                json!({"topics": names.map(|id| json!({"id": id}))})
+            }
+            "/alerts/topics" => json!({"topics": []}),
+            "/alerts/topics/once/events" | "/alerts/topics/down/events" => event("1970-01-01T00:01:40Z"),
+            "/alerts/topics/sent/events" => event("1970-01-01T00:01:41Z"),
+            "/alerts/topics/inhibited/events" => json!({"events": []}),
+            _ => return Response::new(404, &[], r#"{"error": "Not Found"}"#),
+        };
+        Response::new(200, &[], body.to_string())
+    });
+    let (_, out) =
+        kapacitorctl(&site, &["compare", "-for", "1s", "-every", "200ms", "-tolerance", "100ms", &old.url()]);
+    let results: Vec<String> = out
+        .lines()
+        .skip(1)
+        .take(4)
+        .map(|line| line.split_whitespace().take(2).collect::<Vec<_>>().join(" "))
+        .collect();
+    assert_eq!(results, ["down agrees", "inhibited unproven", "once agrees", "sent differs"], "{out}");
 }

@@ -203,20 +203,9 @@ impl Client {
         }
     }
 
-    /// Puts a handler on a topic, and returns warnings. Returns `None` if it has one with this ID.
-    pub fn add_topic_handler(
-        &self,
-        topic: &str,
-        id: &str,
-        handler: &Value,
-    ) -> Result<Option<Vec<String>>, ClientError> {
-        match self.topic_handler(topic, id) {
-            Ok(_) => Ok(None),
-            Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
-                self.change(Method::POST, &topic_handlers_path(topic), handler).map(Some)
-            }
-            Err(error) => Err(error),
-        }
+    /// Defines a new handler. Returns the warnings.
+    pub fn add_topic_handler(&self, topic: &str, handler: &Value) -> Result<Vec<String>, ClientError> {
+        self.change(Method::POST, &topic_handlers_path(topic), handler)
     }
 
     /// The first [`FLUX_PAGE`] Flux tasks, the oldest first.

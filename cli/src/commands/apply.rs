@@ -1,6 +1,6 @@
 //! `kapacitor apply` and `diff`: make a server match a set of files, or show how it differs.
 
-mod change;
+pub(crate) mod change;
 
 use std::collections::BTreeSet;
 
@@ -128,12 +128,8 @@ pub(super) fn apply(
         return Err(Failure::Differs);
     }
 
-    if needs_confirmation {
-        write!(session.err, "Make these changes? [y/N] ")?;
-        session.err.flush()?;
-        if !matches!(session.surroundings.read_line()?.trim(), "y" | "Y" | "yes") {
-            return Err(Failure::Failed("nothing was changed".to_owned()));
-        }
+    if needs_confirmation && !session.surroundings.confirms(session.err, "Make these changes?")? {
+        return Err(Failure::Failed("nothing was changed".to_owned()));
     }
 
     let tables = changes.iter().map(Change::definition).filter(|table| table.kind == DefinitionKind::Table);

@@ -6,11 +6,12 @@ mod report;
 mod rules;
 mod tally;
 
+use super::drift::{self, Definitions};
 use super::predecessor;
 use super::session::{Failure, Session};
 use super::{Arguments, Command, duration};
 use crate::client::{BASE, Client, ClientError, decode};
-use api_types::{ComparedTask, ComparedTasks};
+use api_types::{ComparedTask, ComparedTasks, UnannouncedAlert};
 use episode::{Allowance, Observation, Side};
 use gofmt::flags::{Flag, Kind};
 use jiff::Timestamp;
@@ -27,6 +28,7 @@ pub(super) const COMPARE: Command = Command {
     more: "
 	URL is the other server's, and may include a user name and password. Both servers are only
 	read. With Prometheus, each alerting rule is compared instead of each task.
+	Tasks, templates and handlers whose definitions differ are listed at the end.
 	Ctrl-C ends the comparison early, and prints the result.
 
 	The exit code is 0 if all tasks with alert nodes agree, 2 if any differs or does not run
@@ -119,7 +121,16 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         }
     }
 
-    let result = report::print(session, &tally, old_server);
+    // They are read last, because an edit during the comparison counts too.
+    let differences = match old_server {
+        OldServer::Kapacitor => drift::differences(&session.client, Definitions::new(), &[old]),
+        OldServer::Prometheus => Ok(Vec::new()),
+    };
+    if let Err(why) = &differences {
+        session.progress(why);
+    }
+
+    let result = report::print(session, &tally, old_server, &differences.unwrap_or_default());
     failure.map_or(result, |error| Err(Failure::Failed(format!("the comparison is incomplete: {error}"))))
 }
 
@@ -128,10 +139,14 @@ fn tally_of_tasks(
     tolerance: Duration,
     warm_up: Duration,
 ) -> Result<Tally, ClientError> {
-    let running: ComparedTasks = decode(new.json(&format!("{BASE}/trial/tasks"), &[])?)?;
+    let running = compared_tasks(new)?;
     let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
     let tasks = running.tasks.into_iter().map(|compared| task(compared, tolerance, warm_up));
     Ok(Tally::new(tasks.collect(), enabled.map(|task| task.id).collect()))
+}
+
+fn compared_tasks(new: &Client) -> Result<ComparedTasks, ClientError> {
+    decode(new.json(&format!("{BASE}/trial/tasks"), &[])?)
 }
 
 fn task(task: ComparedTask, tolerance: Duration, warm_up: Duration) -> Task {
@@ -152,13 +167,33 @@ fn observe(tally: &mut Tally, [old, new]: [&Client; 2], now: Duration) -> Result
         on_old.extend(events.iter().map(|event| (key(&topic, event), observation(&event["state"]))));
     }
 
+    let mut on_new = firing(new)?;
+    for alert in compared_tasks(new)?.unannounced {
+        let key = Key { topic: alert.topic.clone(), id: alert.id.clone() };
+        match announced(alert, on_old.get(&key)) {
+            Some(observation) => on_new.insert(key, observation),
+            None => on_new.remove(&key),
+        };
+    }
+
     let [mut of_old, mut of_new] = [old, new].map(predecessor::LastEvents::new);
     let last_event = |side, key: &Key| {
         let events = if side == Side::Old { &mut of_old } else { &mut of_new };
         Some(observation(&events.get(&key.topic, &key.id)?["state"]).time)
     };
-    tally.observe(now, [&on_old, &firing(new)?], last_event);
+    tally.observe(now, [&on_old, &on_new], last_event);
     Ok(())
+}
+
+/// The firing state that the receivers of the new server would have, although it has stored a later event.
+fn announced(alert: UnannouncedAlert, on_old: Option<&Observation>) -> Option<Observation> {
+    let time = alert.time.parse::<Timestamp>().unwrap_or_default();
+    let level = match alert.announced.as_str() {
+        // The old server has inhibited the event too, unless it shows one that is as recent.
+        "" => on_old.filter(|old| old.time < time)?.level,
+        level => Level::parse(level)?,
+    };
+    Some(Observation { level, time, task: Some(alert.task) })
 }
 
 /// Unlike topics, this list has the task of each alert.

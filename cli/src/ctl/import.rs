@@ -1,32 +1,39 @@
 //! `kapacitorctl import`: imports the contents of a Kapacitor database.
 
+use super::drift::{self, Drift};
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
 use super::{Arguments, Command};
-use crate::client::ClientError;
+use crate::client::{Client, ClientError, task_path};
+use crate::commands::apply::change::Change;
+use crate::definition::Definition;
 use crate::printable::{Lines, escape};
+use config::load_dir::Kind as DefinitionKind;
 use gofmt::flags::{Flag, Kind};
 use kapacitor_db::bolt::Bolt;
 use kapacitor_db::objects::{self, Object};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
-use std::collections::HashSet;
 use std::path::Path;
 
 pub(super) const IMPORT: Command = Command {
     name: "import",
-    arguments: "[-disabled] FILE",
+    arguments: "[-disabled] [-update] FILE",
     summary: "Import the tasks and alerts of a Kapacitor.",
     more: "
 	FILE is the kapacitor.db of a stopped Kapacitor, usually in /var/lib/kapacitor, or a
 	copy that `kapacitor backup FILE` has made of a running one. It is not modified.
 
 	Templates, tasks, topic handlers, alert levels and configuration overrides are imported into the server, and
-	enabled tasks start running. Existing definitions are left unchanged, so the command can be run again.
+	enabled tasks start running. The command can be run again: it reports existing definitions that differ,
+	and replaces them only with -update.
 
 		$ kapacitorctl import /var/lib/kapacitor/kapacitor.db
 ",
-    flags: &[Flag { name: "disabled", kind: Kind::Switch, doc: "Import all tasks as disabled." }],
+    flags: &[
+        Flag { name: "disabled", kind: Kind::Switch, doc: "Import all tasks as disabled." },
+        Flag { name: "update", kind: Kind::Switch, doc: "Replace existing definitions that differ." },
+    ],
     run,
 };
 
@@ -34,6 +41,10 @@ enum Outcome {
     /// With warnings.
     Imported(Vec<String>),
     AlreadyExists,
+    /// It exists with another definition, and was left unchanged.
+    Differs,
+    /// With warnings.
+    Updated(Vec<String>),
     /// No request can define it.
     Skipped(String),
     Refused(String),
@@ -43,15 +54,11 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let file = given.only("the path of kapacitor.db")?;
     let failed = |error: kapacitor_db::Error| Failure::Failed(format!("cannot import {file}: {error}"));
     let bolt = Bolt::open(Path::new(file)).map_err(failed)?;
-    let client = &session.client;
-    let tasks: HashSet<String> = client.tasks("", &["id"])?.into_iter().map(|task| task.id).collect();
-    let templates = client.templates("", &["id"])?.into_iter().map(|template| template.id).collect();
-    let known = ExistingIds { tasks, templates };
+    let options = Options { disabled: given.flags.on("disabled"), update: given.flags.on("update") };
     let mut done = Vec::new();
 
     let imported = objects::each::<ImportError>(&bolt, &mut |object| {
-        let (kind, id, outcome) = import_object(session, &known, object, given.flags.on("disabled"))?;
-        done.push((kind, id, outcome));
+        done.push(import_object(&session.client, object, options).map_err(ImportError::Client)?);
         Ok(())
     });
 
@@ -70,10 +77,10 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     }
 }
 
-/// The objects that the server had before.
-struct ExistingIds {
-    tasks: HashSet<String>,
-    templates: HashSet<String>,
+#[derive(Clone, Copy)]
+struct Options {
+    disabled: bool,
+    update: bool,
 }
 
 enum ImportError {
@@ -89,42 +96,92 @@ impl From<kapacitor_db::Error> for ImportError {
 
 /// Defines an object. Returns its kind and its name too.
 fn import_object(
-    session: &Session<'_>,
-    known: &ExistingIds,
+    client: &Client,
     object: Object,
-    disabled: bool,
-) -> Result<(&'static str, String, Outcome), ImportError> {
-    let client = &session.client;
-    let (kind, id, imported) = match object {
+    options: Options,
+) -> Result<(&'static str, String, Outcome), ClientError> {
+    let (kind, id) = match &object {
+        Object::NotImported { kind, id, .. } => (*kind, id.clone()),
+        Object::Template { id, .. } => ("template", id.clone()),
+        Object::Task { id, .. } => ("task", id.clone()),
+        Object::Handler { topic, id, .. } => ("handler", format!("{topic}/{id}")),
+        Object::FluxTask { name, .. } => ("flux task", name.clone()),
+        Object::Setting { id, .. } => ("setting", id.clone()),
+        Object::Events { topic, events } => ("topic", format!("{topic} ({})", count(events.len(), "event"))),
+    };
+
+    let outcome = match existing(client, &object, options) {
+        Ok(Some((ours, theirs))) => reconcile(client, ours, theirs, options),
+        Ok(None) => create(client, object, options.disabled),
+        Err(error) => Err(error),
+    };
+    match outcome {
+        Err(ClientError::Refused { message, .. }) => Ok((kind, id, Outcome::Refused(message))),
+        outcome => Ok((kind, id, outcome?)),
+    }
+}
+
+/// The server's definition of an object, and Kapacitor's.
+fn existing(
+    client: &Client,
+    object: &Object,
+    options: Options,
+) -> Result<Option<(Definition, Definition)>, ClientError> {
+    // Several Flux tasks can have one name, so only an update takes it for their identity.
+    let is_identified = |theirs: &Definition| theirs.kind != DefinitionKind::Flux || options.update;
+    let Some(theirs) = drift::of_object(object).filter(is_identified) else { return Ok(None) };
+    Ok(drift::find(client, theirs.kind, &theirs.id)?.map(|ours| (ours, theirs)))
+}
+
+fn reconcile(
+    client: &Client,
+    ours: Definition,
+    mut theirs: Definition,
+    options: Options,
+) -> Result<Outcome, ClientError> {
+    if options.disabled
+        && let Some(status) = ours.request.get("status")
+    {
+        theirs.request.insert("status".to_owned(), status.clone());
+    }
+
+    let Some(drift) = drift::between(client, &mut theirs, &ours)? else { return Ok(Outcome::AlreadyExists) };
+    if !options.update {
+        return Ok(Outcome::Differs);
+    }
+
+    // A change keeps the status of a task.
+    let is_task = theirs.kind == DefinitionKind::Task;
+    let status = if is_task { theirs.request.remove("status") } else { None };
+    let status = status.filter(|status| ours.request.get("status") != Some(status));
+    let path = task_path(&theirs.id);
+
+    let mut warnings = Vec::new();
+    if drift == Drift::Content || !is_task {
+        warnings = Change::Update(ours, theirs).make(client)?.warnings;
+    }
+    if let Some(status) = status {
+        warnings = client.update_task(&path, &json!({ "status": status }))?;
+    }
+    Ok(Outcome::Updated(warnings))
+}
+
+fn create(client: &Client, object: Object, disabled: bool) -> Result<Outcome, ClientError> {
+    let imported = match object {
         Object::NotImported { kind, id, why } => {
             // The server already has the recording if the user has copied its file.
-            let is_known = kind == "recording"
-                && client
-                    .recordings(&id, &["id"])
-                    .map_err(ImportError::Client)?
-                    .iter()
-                    .any(|job| job.id == id);
-            return Ok((kind, id, if is_known { Outcome::AlreadyExists } else { Outcome::Skipped(why) }));
+            let is_known =
+                kind == "recording" && client.recordings(&id, &["id"])?.iter().any(|job| job.id == id);
+            return Ok(if is_known { Outcome::AlreadyExists } else { Outcome::Skipped(why) });
         }
-        Object::Template { id, .. } if known.templates.contains(&id) => {
-            return Ok(("template", id, Outcome::AlreadyExists));
-        }
-        Object::Task { id, .. } if known.tasks.contains(&id) => {
-            return Ok(("task", id, Outcome::AlreadyExists));
-        }
-        Object::Template { id, request } => {
-            ("template", id, client.create_template(&request).map(|()| Some(Vec::new())))
-        }
-        Object::Task { id, mut request } => {
+        Object::Template { request, .. } => client.create_template(&request).map(|()| Some(Vec::new()))?,
+        Object::Task { mut request, .. } => {
             if disabled {
                 request["status"] = "disabled".into();
             }
-            ("task", id, client.create_task(&request).map(Some))
+            Some(client.create_task(&request)?)
         }
-        Object::Handler { topic, id, request } => {
-            let imported = client.add_topic_handler(&topic, &id, &request);
-            ("handler", format!("{topic}/{id}"), imported)
-        }
+        Object::Handler { topic, request, .. } => Some(client.add_topic_handler(&topic, &request)?),
         Object::FluxTask { name, mut request } => {
             if disabled {
                 request["status"] = "inactive".into();
@@ -133,28 +190,15 @@ fn import_object(
             match client.add_flux_task(&name, &request) {
                 Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
                     let why = "set enabled = true in [fluxtask] of the server, and import again";
-                    return Ok(("flux task", name, Outcome::Skipped(why.to_owned())));
+                    return Ok(Outcome::Skipped(why.to_owned()));
                 }
-                imported => ("flux task", name, imported.map(without_warnings)),
+                imported => without_warnings(imported?),
             }
         }
-        Object::Setting { id, path, request } => {
-            ("setting", id, client.override_config(&path, &request).map(without_warnings))
-        }
-        Object::Events { topic, events } => {
-            let name = format!("{topic} ({})", count(events.len(), "event"));
-            let restored = client.restore_events(&topic, &events);
-            ("topic", name, restored.map(|restored| without_warnings(restored > 0)))
-        }
+        Object::Setting { path, request, .. } => without_warnings(client.override_config(&path, &request)?),
+        Object::Events { topic, events } => without_warnings(client.restore_events(&topic, &events)? > 0),
     };
-
-    let outcome = match imported {
-        Ok(Some(warnings)) => Outcome::Imported(warnings),
-        Ok(None) => Outcome::AlreadyExists,
-        Err(ClientError::Refused { message, .. }) => Outcome::Refused(message),
-        Err(error) => return Err(ImportError::Client(error)),
-    };
-    Ok((kind, id, outcome))
+    Ok(imported.map_or(Outcome::AlreadyExists, Outcome::Imported))
 }
 
 /// Returns no warnings for a definition that was imported, and `None` for one that was there already.
@@ -166,6 +210,8 @@ fn report(session: &mut Session<'_>, done: &[(&str, String, Outcome)]) -> Result
     let word = |outcome: &Outcome| match outcome {
         Outcome::Imported(warnings) => ("taken", warnings.join("; ")),
         Outcome::AlreadyExists => ("known", "it already exists and was left unchanged".to_owned()),
+        Outcome::Differs => ("known", "it differs and was left unchanged: -update replaces it".to_owned()),
+        Outcome::Updated(warnings) => ("updated", warnings.join("; ")),
         Outcome::Skipped(why) => ("left out", why.clone()),
         Outcome::Refused(why) => ("refused", why.clone()),
     };

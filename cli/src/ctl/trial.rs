@@ -1,18 +1,17 @@
 //! `kapacitorctl trial` and `unsubscribe`: what a trial has withheld, and the two ways out of it.
 
+mod predecessors;
+
+use self::predecessors::{Predecessors, is_url};
+use super::drift;
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
 use super::{Arguments, Command};
-use super::{predecessor, prometheus};
-use crate::client::{BASE, Client, decode};
+use crate::client::{BASE, decode};
 use crate::printable::{self, Lines};
-use api_types::{Cutover, ForeignTopic, ForeignTopics, NewEvent, NewEventState, Trial};
+use api_types::{Cutover, ForeignTopics, Trial};
 use gofmt::flags::{Flag, Kind};
-use jiff::SignedDuration;
-use kapacitor_db::bolt::Bolt;
-use kapacitor_db::objects::{self, Object};
-use serde_json::{Value, json};
-use std::path::Path;
+use serde_json::json;
 
 pub(super) const SHOW: Command = Command {
     name: "trial show",
@@ -32,7 +31,7 @@ pub(super) const SHOW: Command = Command {
 
 pub(super) const END: Command = Command {
     name: "trial end",
-    arguments: "FILE... | URL... | -notify-all",
+    arguments: "[-strict] FILE... | URL... | -notify-all",
     summary: "End the trial for the whole cluster, and go live.",
     more: "
 	FILE is the kapacitor.db of the stopped Kapacitor, and URL the address of a Kapacitor or
@@ -40,14 +39,24 @@ pub(super) const END: Command = Command {
 	their recoveries will be. All other firing alerts are sent now. This cannot be undone, so
 	name every server that this cluster replaces.
 
+	Definitions that differ from Kapacitor's are listed first. On a terminal, the command then
+	asks whether to go on.
+
 		$ sudo systemctl stop kapacitor
 		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
 ",
-    flags: &[Flag {
-        name: "notify-all",
-        kind: Kind::Switch,
-        doc: "There is no Kapacitor: send all firing alerts.",
-    }],
+    flags: &[
+        Flag {
+            name: "notify-all",
+            kind: Kind::Switch,
+            doc: "There is no Kapacitor: send all firing alerts.",
+        },
+        Flag {
+            name: "strict",
+            kind: Kind::Switch,
+            doc: "Stay in the trial if definitions differ from Kapacitor's.",
+        },
+    ],
     run: end,
 };
 
@@ -104,27 +113,14 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         return Err(Failure::Usage("give Kapacitor's kapacitor.db or URL, or -notify-all".to_owned()));
     }
 
-    let is_url = |source: &String| source.contains("://");
-    let mut topics = Vec::new();
-    let mut old_server = "Kapacitor";
-    let mut untaken = Vec::new();
-    for source in &given.rest {
-        let found = if is_url(source) {
-            let old = predecessor::connect(session, source)?;
-            if prometheus::is_prometheus(&old) {
-                old_server = "Prometheus";
-                topics.push(rule_alerts([&old, &session.client], &mut untaken)?);
-                continue;
-            }
-            predecessor::firing(&old, |_| true)?
-        } else {
-            stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?
-        };
-        for (topic, events) in found {
-            topics.push(ForeignTopic { topic, events: events.iter().filter_map(firing_event).collect() });
-        }
+    let mut old = Predecessors::read(session, &given.rest)?;
+    if confirm_differences(session, &mut old, given.flags.on("strict"))? {
+        // Alerts have changed while the user was thinking.
+        old = Predecessors::read(session, &given.rest)?;
     }
 
+    let Predecessors { topics, has_prometheus, untaken, .. } = old;
+    let old_server = if has_prometheus { "Prometheus" } else { "Kapacitor" };
     let response = session.client.post(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
     let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
@@ -147,7 +143,7 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         }
     }
 
-    if given.rest.iter().any(is_url) {
+    if given.rest.iter().any(|source| is_url(source)) {
         let stopped = if old_server == "Kapacitor" {
             old_server
         } else {
@@ -179,52 +175,31 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The alerts that fire on Prometheus and here. Adds the IDs of those that fire only there to `untaken`.
-fn rule_alerts([old, new]: [&Client; 2], untaken: &mut Vec<String>) -> Result<ForeignTopic, Failure> {
-    let own = prometheus::firing(new)?;
-    let mut events = Vec::new();
-    for labels in prometheus::firing(old)?.keys() {
-        match own.get(labels) {
-            Some(alert) => {
-                let state = json!({"level": alert["level"], "time": alert["activeAt"]});
-                events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
-            }
-            None => untaken.push(prometheus_rules::alert_id(labels)),
-        }
+/// Lists the definitions that differ, and fails unless the trial may end. Returns whether it has asked the user.
+fn confirm_differences(
+    session: &mut Session<'_>,
+    old: &mut Predecessors,
+    is_strict: bool,
+) -> Result<bool, Failure> {
+    match old.differences(&session.client) {
+        Ok(differences) if differences.is_empty() => return Ok(false),
+        Ok(differences) => session.progress(drift::report(&differences).trim_end()),
+        Err(why) => session.progress(&why),
     }
-    Ok(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events })
-}
 
-fn stored(file: &str) -> Result<predecessor::Topics, Box<dyn std::error::Error>> {
-    let mut topics = Vec::new();
-    objects::each::<Box<dyn std::error::Error>>(&Bolt::open(Path::new(file))?, &mut |object| {
-        match object {
-            Object::Events { topic, events } => topics.push((topic, events)),
-            Object::NotImported { kind: kind @ ("topic" | "event"), id, why } => {
-                return Err(format!("{kind} {id:?}: {why}; start Kapacitor, and give its URL instead").into());
-            }
-            _ => {}
-        }
-        Ok(())
-    })?;
-    Ok(topics)
-}
+    let refused = || Err(Failure::Failed("the trial has not ended".to_owned()));
+    if is_strict {
+        return refused();
+    }
+    if !session.surroundings.is_interactive() {
+        return Ok(false);
+    }
 
-/// The API shows a duration as text, and the database has nanoseconds.
-fn firing_event(event: &Value) -> Option<NewEvent> {
-    let state = Some(&event["state"]).filter(|state| state["level"] != "OK")?;
-    let parsed =
-        || i64::try_from(state["duration"].as_str()?.parse::<SignedDuration>().ok()?.as_nanos()).ok();
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-
-    let state = NewEventState {
-        message: text(&state["message"]),
-        details: String::new(),
-        time: text(&state["time"]),
-        duration: state["duration"].as_i64().or_else(parsed).unwrap_or_default(),
-        level: text(&state["level"]),
-    };
-    Some(NewEvent { id: text(&event["id"]), state })
+    if session.surroundings.confirms(session.err, "Go live with Farad's definitions?")? {
+        Ok(true)
+    } else {
+        refused()
+    }
 }
 
 fn unsubscribe(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {

@@ -57,7 +57,8 @@ fn path(kind: Kind, id: &str) -> Option<String> {
     })
 }
 
-fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition {
+/// Reads a definition as the API shows it.
+pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition {
     let text = |name: &str| shown.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let script = text("script");
     let template = text("template-id");

@@ -3,6 +3,7 @@
 use super::OldServer;
 use super::episode::{Episode, Outcome, Side};
 use super::tally::{Key, Results, Tally, TaskResult, Verdict};
+use crate::ctl::drift::{self, Difference};
 use crate::ctl::session::{Failure, Session};
 use crate::ctl::text::{columns, row, span};
 use crate::printable::{Lines, escape};
@@ -43,7 +44,12 @@ pub fn progress(results: &Results, elapsed: Duration, length: Duration) -> Strin
 }
 
 /// The error is the exit code of a result other than agreement.
-pub fn print(session: &mut Session<'_>, tally: &Tally, old_server: OldServer) -> Result<(), Failure> {
+pub fn print(
+    session: &mut Session<'_>,
+    tally: &Tally,
+    old_server: OldServer,
+    differences: &[Difference],
+) -> Result<(), Failure> {
     let results = tally.results();
     let has = |verdict| results.values().any(|result| result.verdict == verdict);
     let (overall, ended) = if has(Verdict::Differs) || has(Verdict::Missing) {
@@ -56,10 +62,16 @@ pub fn print(session: &mut Session<'_>, tally: &Tally, old_server: OldServer) ->
 
     if session.json {
         let tasks: Vec<Value> = results.iter().map(|(id, result)| task_json(id, result)).collect();
-        session
-            .print(&json!({"result": name(overall), "seconds": tally.watched.as_secs(), "tasks": tasks}))?;
+        let definitions: Vec<Value> = differences.iter().map(Difference::json).collect();
+        let seconds = tally.watched.as_secs();
+        session.print(
+            &json!({"result": name(overall), "seconds": seconds, "tasks": tasks, "definitions": definitions}),
+        )?;
     } else {
         write!(session.out, "{}", text(&results, old_server))?;
+        if !differences.is_empty() {
+            write!(session.out, "\n{}", drift::report(differences))?;
+        }
         writeln!(session.out, "\nAfter {}; {}", seconds(tally.watched), summary(&results))?;
     }
 

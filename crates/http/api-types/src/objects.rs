@@ -334,7 +334,17 @@ objects! {
         missing: Vec<String>,
     }
     WithheldEffect { time: String as "Time", kind: String, source: String, what: String, }
-    ComparedTasks { tasks: Vec<ComparedTask>, }
+    ComparedTasks { tasks: Vec<ComparedTask>, unannounced: Vec<UnannouncedAlert>, }
+    /// An alert whose latest event its alert node has kept from the receivers.
+    UnannouncedAlert {
+        topic: String,
+        id: String,
+        task: String,
+        /// The time of that event.
+        time: String as "Time",
+        /// The level before a recovery that was not announced. Empty for an inhibited event.
+        announced: String,
+    }
     /// A running task.
     ComparedTask {
         id: String,

@@ -34,6 +34,9 @@ use std::sync::Arc;
 use timeline::Timeline;
 use world::ReplayWorld;
 
+/// How long a replay waits for its recording, which ends a moment after its last point.
+const RECORDING_END_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+
 /// The current state of a replay.
 #[derive(Clone, Debug)]
 pub struct ReplayView {
@@ -93,7 +96,7 @@ impl Jobs {
         new.id = new_id(new.id);
         self.catch_up().await?;
         let member = match &new.data {
-            ReplayData::Recording(id) => self.finished_recording(id)?.member,
+            ReplayData::Recording(id) => self.finished_recording(id).await?.member,
             _ => self.engine.host.replicated.me,
         };
         let id = new.id.clone();
@@ -103,7 +106,14 @@ impl Jobs {
         self.replay_view(&id).await.ok_or_else(deleted)
     }
 
-    fn finished_recording(&self, id: &str) -> Result<Arc<Recording>, TaskError> {
+    async fn finished_recording(&self, id: &str) -> Result<Arc<Recording>, TaskError> {
+        let mut applied = self.engine.host.replicated.applied.subscribe();
+        let is_running =
+            || self.engine.catalog().recording(id).is_some_and(|it| it.status == JobStatus::Running);
+        let ended = async { while is_running() && applied.changed().await.is_ok() {} };
+        // After a timeout, the status gives the error.
+        let _ = tokio::time::timeout(RECORDING_END_TIMEOUT, ended).await;
+
         let recording = self.engine.catalog().recording(id).cloned().ok_or(TaskError::NoRecording)?;
         match recording.status {
             JobStatus::Finished => Ok(recording),

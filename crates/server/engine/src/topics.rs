@@ -17,11 +17,6 @@ impl Engine {
         alert_types::check_topic_name(topic).map_err(TaskError::invalid)?;
         self.check_topic(topic)?;
         let mut states = states;
-        if self.catalog().trial().is_running() && self.is_fed(topic) {
-            // Its tasks would not learn of them. The end of the trial takes over what still fires then.
-            return Ok(0);
-        }
-
         if let Some(topic) = self.catalog().topic(topic) {
             states.retain(|state| topic.event(&state.id).is_none());
         }
@@ -33,13 +28,6 @@ impl Engine {
         let proposed = stream::iter(commands.map(|command| self.propose(command)));
         proposed.buffered(CONCURRENT_RESTORES_MAX).try_for_each(|_| async { Ok(()) }).await?;
         Ok(count)
-    }
-
-    /// Whether an alert node of a running task publishes to a topic.
-    fn is_fed(&self, topic: &str) -> bool {
-        let tasks = self.host.router.tasks();
-        let mut alerts = tasks.iter().flat_map(|task| &task.alerts);
-        alerts.any(|alert| [&alert.named, &alert.anonymous].iter().any(|name| name.as_deref() == Some(topic)))
     }
 
     /// Forgets the events of a topic. Its handlers stay, and see the next event; a topic that does

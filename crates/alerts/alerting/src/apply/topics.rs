@@ -28,7 +28,13 @@ impl Alerting {
         self.topics.set_open(topic, true);
         let hold = now.and_then(|now| self.hold(HoldScope::Topic, topic, &alert, now));
         alert.withheld = hold.filter(|hold| matches!(hold, Hold::Silenced(_))).map(Box::new);
-        self.put_alert(topic, alert);
+
+        // The topic's tasks may be running already, as from the load directory.
+        if self.has_version_5 && self.trial.is_running() && alert.is_firing() {
+            self.replace_alert(topic, alert);
+        } else {
+            self.put_alert(topic, alert);
+        }
     }
 
     pub(super) fn imported(&self, topic: &Name, state: &EventState) -> Alert {

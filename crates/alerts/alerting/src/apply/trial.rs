@@ -115,7 +115,7 @@ impl Alerting {
     }
 
     /// Gives an existing topic and its alert node a state, without notifying anybody.
-    fn replace_alert(&mut self, topic: &Name, alert: Alert) {
+    pub(super) fn replace_alert(&mut self, topic: &Name, alert: Alert) {
         let Some(is_open) = self.topics.get(topic).map(|topic| topic.is_open()) else { return };
         let state = alert.state.clone();
         let last_event = self.topics.latest(topic, &state.id).map_or(Time::MIN, |ours| ours.state.time);

@@ -4,9 +4,14 @@ use super::topics::events::event_state;
 use crate::call::Call;
 use crate::json::rfc3339;
 use crate::reply::Reply;
-use alerting::Trial;
-use api_types::{ComparedTask, ComparedTasks, Cutover, ForeignTopic, ForeignTopics, WithheldEffect};
+use alerting::record::Origin;
+use alerting::{Alert, Hold, Trial};
+use api_types::{
+    ComparedTask, ComparedTasks, Cutover, ForeignTopic, ForeignTopics, UnannouncedAlert, WithheldEffect,
+};
+use catalog::Catalog;
 use engine::Engine;
+use model::Name;
 use pipeline::task::Task;
 use std::cmp::Reverse;
 
@@ -45,7 +50,29 @@ pub async fn tasks(call: Call) -> Reply {
     let engine = &call.server.engine;
     Reply::object(ComparedTasks {
         tasks: engine.host.router.tasks().iter().map(|task| compared(engine, task)).collect(),
+        unannounced: unannounced(&engine.catalog()),
     })
+}
+
+/// Kapacitor's topics have only the events that receivers get. These alerts have had another one since.
+fn unannounced(catalog: &Catalog) -> Vec<UnannouncedAlert> {
+    let describe = |topic: &Name, alert: &Alert| {
+        let announced = match (alert.origin, alert.withheld.as_deref()) {
+            (Origin::Silent, _) => alert.previous.as_ref()?.level.name(),
+            (_, Some(Hold::Inhibited(_))) if alert.is_firing() => "",
+            _ => return None,
+        };
+
+        Some(UnannouncedAlert {
+            topic: topic.to_string(),
+            id: alert.state.id.clone(),
+            task: alert.source.task.to_string(),
+            time: rfc3339(alert.state.time),
+            announced: announced.to_owned(),
+        })
+    };
+    let of_topics = catalog.topics().flat_map(|(name, topic)| topic.latest().map(move |alert| (name, alert)));
+    of_topics.filter_map(|(topic, alert)| describe(topic, alert)).collect()
 }
 
 fn compared(engine: &Engine, task: &Task) -> ComparedTask {

@@ -124,7 +124,7 @@ impl Jobs {
 
         drop(check);
         let member = match data {
-            TrialData::Recording(id) => self.finished_recording(id)?.member,
+            TrialData::Recording(id) => self.finished_recording(id).await?.member,
             TrialData::Last(_) => me,
         };
         let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone(), node: None });

@@ -1,0 +1,123 @@
+//! What the end of a trial needs from the servers that the cluster replaces.
+
+use crate::client::Client;
+use crate::ctl::drift::{self, Definitions, Difference};
+use crate::ctl::session::{Failure, Session};
+use crate::ctl::{predecessor, prometheus};
+use api_types::{ForeignTopic, NewEvent, NewEventState};
+use jiff::SignedDuration;
+use kapacitor_db::bolt::Bolt;
+use kapacitor_db::objects::{self, Object};
+use serde_json::{Value, json};
+use std::error::Error;
+use std::path::Path;
+
+#[derive(Default)]
+pub struct Predecessors {
+    /// With their firing alerts.
+    pub topics: Vec<ForeignTopic>,
+    /// Those in the databases of Kapacitors. `None` if there is no database.
+    definitions: Option<Definitions>,
+    running_kapacitors: Vec<Client>,
+    pub has_prometheus: bool,
+    /// The IDs of the alerts that fire only on a Prometheus.
+    pub untaken: Vec<String>,
+}
+
+pub fn is_url(source: &str) -> bool {
+    source.contains("://")
+}
+
+impl Predecessors {
+    /// Each source is a URL, or the path of a kapacitor.db.
+    pub fn read(session: &Session<'_>, sources: &[String]) -> Result<Predecessors, Failure> {
+        let mut found = Predecessors::default();
+        for source in sources {
+            if is_url(source) {
+                found.add_server(predecessor::connect(session, source)?, &session.client)?;
+            } else {
+                found
+                    .add_file(source)
+                    .map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?;
+            }
+        }
+        Ok(found)
+    }
+
+    /// The definitions that differ between the Kapacitors and the cluster.
+    pub fn differences(&mut self, client: &Client) -> Result<Vec<Difference>, String> {
+        if self.definitions.is_none() && self.running_kapacitors.is_empty() {
+            return Ok(Vec::new());
+        }
+        drift::differences(client, self.definitions.take().unwrap_or_default(), &self.running_kapacitors)
+    }
+
+    fn add_server(&mut self, old: Client, new: &Client) -> Result<(), Failure> {
+        if prometheus::is_prometheus(&old) {
+            self.has_prometheus = true;
+            self.topics.push(rule_alerts([&old, new], &mut self.untaken)?);
+            return Ok(());
+        }
+
+        for (topic, events) in predecessor::firing(&old, |_| true)? {
+            self.topics.push(firing_topic(topic, &events));
+        }
+        self.running_kapacitors.push(old);
+        Ok(())
+    }
+
+    fn add_file(&mut self, file: &str) -> Result<(), Box<dyn Error>> {
+        let definitions = self.definitions.get_or_insert_default();
+        objects::each::<Box<dyn Error>>(&Bolt::open(Path::new(file))?, &mut |object| {
+            definitions
+                .extend(drift::of_object(&object).map(|found| ((found.kind, found.id.clone()), found)));
+            match object {
+                Object::Events { topic, events } => self.topics.push(firing_topic(topic, &events)),
+                Object::NotImported { kind: kind @ ("topic" | "event"), id, why } => {
+                    return Err(
+                        format!("{kind} {id:?}: {why}; start Kapacitor, and give its URL instead").into()
+                    );
+                }
+                _ => {}
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The alerts that fire on Prometheus and here. Adds the IDs of those that fire only there to `untaken`.
+fn rule_alerts([old, new]: [&Client; 2], untaken: &mut Vec<String>) -> Result<ForeignTopic, Failure> {
+    let own = prometheus::firing(new)?;
+    let mut events = Vec::new();
+    for labels in prometheus::firing(old)?.keys() {
+        match own.get(labels) {
+            Some(alert) => {
+                let state = json!({"level": alert["level"], "time": alert["activeAt"]});
+                events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
+            }
+            None => untaken.push(prometheus_rules::alert_id(labels)),
+        }
+    }
+    Ok(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events })
+}
+
+fn firing_topic(topic: String, events: &[Value]) -> ForeignTopic {
+    ForeignTopic { topic, events: events.iter().filter_map(firing_event).collect() }
+}
+
+/// The API shows a duration as text, and the database has nanoseconds.
+fn firing_event(event: &Value) -> Option<NewEvent> {
+    let state = Some(&event["state"]).filter(|state| state["level"] != "OK")?;
+    let parsed =
+        || i64::try_from(state["duration"].as_str()?.parse::<SignedDuration>().ok()?.as_nanos()).ok();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+
+    let state = NewEventState {
+        message: text(&state["message"]),
+        details: String::new(),
+        time: text(&state["time"]),
+        duration: state["duration"].as_i64().or_else(parsed).unwrap_or_default(),
+        level: text(&state["level"]),
+    };
+    Some(NewEvent { id: text(&event["id"]), state })
+}
