@@ -81,7 +81,7 @@ fn a_named_openssl_certificate_is_trusted_for_its_host_only() {
     for (name, options, error) in [
         ("default", &["-subj", "/O=Example/CN=localhost"][..], None),
         ("san", &["-subj", "/CN=other", "-addext", "subjectAltName=DNS:localhost"][..], None),
-        ("other-cn", &["-subj", "/O=localhost/CN=other"][..], wrong_name),
+        ("other-cn", &["-subj", "/O=localhost/CN=other"][..], Some("no subject alternative name")),
         ("other-san", &["-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:other"][..], wrong_name),
     ] {
         let Some(cert) = openssl(directory.path(), name, options) else { return };

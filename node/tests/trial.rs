@@ -196,6 +196,7 @@ fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_m
         server.write("db", "rp", "m,host=both v=9 100\nm,host=ended v=9 100\np,host=level v=9 100");
         fire(server, 3);
     }
+    until("the tasks of the last member", || get(&members[2], "/trial/tasks")["tasks"][2].is_object());
     let old_url = format!("http://127.0.0.1:{}", old_site.port());
     let (code, out) = kapacitorctl(
         &sites[2],
@@ -298,6 +299,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
 #[test]
 fn edits_during_the_trial_are_reported_and_can_be_imported() {
     let site = Site::new();
+    site.configure("[fluxtask]\nenabled = true\ntask-run-influxdb = 'none'\n");
     let _server = site.start_with(&["-trial"]);
     let database = site.path("kapacitor.db");
     std::fs::write(&database, test_support::kapacitor_db::example(true, 100, "/dev/null")).expect("written");

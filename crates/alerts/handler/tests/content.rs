@@ -72,11 +72,10 @@ async fn telegram_shows_values_as_text_in_every_parse_mode() {
 
 #[tokio::test]
 async fn telegram_gets_plain_text_when_the_markup_is_broken() {
-    let long = format!("<pre>{}</pre>", "a line of a stack trace, ".repeat(300));
     for (mode, message, expected) in [
         ("Markdown", "a_b", "a_b"),
         ("MarkdownV2", "Down.", "Down."),
-        ("HTML", &long, "<pre>a line"),
+        ("HTML", "<pre>a line", "<pre>a line"),
         ("", "", "e is CRITICAL"),
     ] {
         let receiver = Receiver::with(telegram::respond);

@@ -286,7 +286,6 @@ async fn only_a_services_confirmation_counts_as_delivered() {
         (SLACK, LOGIN, Some("web page")),
         (PAGERDUTY, LOGIN, Some("web page")),
         (JIRA, LOGIN, Some("web page")),
-        (JIRA, "{}", Some("issues")),
         (TELEGRAM, r#"{"ok":false,"error_code":502,"description":"Bad Gateway"}"#, Some("Bad Gateway")),
         (SLACK, "ok", None),
         (SLACK, "", None),

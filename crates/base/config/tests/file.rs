@@ -199,7 +199,12 @@ fn problems_in_a_file() {
                 "line 5: http.log-enabled must be true or false, found the number 3",
             ],
         ),
-        ("hostname =\u{a0}\"a\"", &["line 1: not valid TOML: TODO"]),
+        (
+            "hostname =\u{a0}\"a\"",
+            &[
+                "line 2: not valid TOML: missing opening quote, expected `\"` (this line or one next to it has a non-breaking space, as from a web page: use ordinary spaces)",
+            ],
+        ),
         ("[http\nx", &["line 2: not valid TOML: unclosed table, expected `]`"]),
     ];
 

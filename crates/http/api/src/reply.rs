@@ -253,18 +253,21 @@ impl IntoResponse for Reply {
 /// A longer line of an error can only be one that quotes a large input.
 const ERROR_LINE_BYTES_MAX: usize = 1000;
 
-/// What stays of such a line at each end. The cause is usually at one of them.
-const ERROR_LINE_BYTES_KEPT: usize = 300;
+/// For an error with a line for each problem.
+const ERROR_BYTES_MAX: usize = 4000;
 
 fn abridged(error: &str) -> String {
-    let abridge = |line: &str| {
-        if line.len() <= ERROR_LINE_BYTES_MAX {
-            return line.to_owned();
-        }
+    let lines: String = error.split_inclusive('\n').map(|line| ends(line, ERROR_LINE_BYTES_MAX)).collect();
+    ends(&lines, ERROR_BYTES_MAX)
+}
 
-        let head = line.floor_char_boundary(ERROR_LINE_BYTES_KEPT);
-        let tail = line.ceil_char_boundary(line.len() - ERROR_LINE_BYTES_KEPT);
-        format!("{} [{} more bytes] {}", &line[..head], tail - head, &line[tail..])
-    };
-    error.split_inclusive('\n').map(abridge).collect()
+/// Leaves out the middle of a text that is too long. The cause of an error is usually at one of its ends.
+fn ends(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max {
+        return text.to_owned();
+    }
+
+    let head = text.floor_char_boundary(bytes_max / 3);
+    let tail = text.ceil_char_boundary(text.len() - bytes_max / 3);
+    format!("{} [{} more bytes] {}", &text[..head], tail - head, &text[tail..])
 }

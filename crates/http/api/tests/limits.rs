@@ -115,6 +115,23 @@ async fn names_that_no_url_leads_to_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn errors_quote_only_a_part_of_a_large_input() {
+    let server = Fixture::start(0).await;
+    let long = "é".repeat(15_000);
+    let task = |name: &str| {
+        let mut task = json!({"id": "t", "script": "stream|from()", "dbrps": [{"db": "d", "rp": "r"}]});
+        task[name] = json!(long);
+        ("/kapacitor/v1/tasks", task.to_string())
+    };
+    let writes = [format!("m v={long}"), "m v=\n".repeat(5000)].map(|lines| ("/write?db=d&rp=r", lines));
+
+    for (path, body) in ["id", "script", "status", "template-id"].map(task).into_iter().chain(writes) {
+        let response = server.post(path, &body).await;
+        assert!(response.status == 400 && response.text().len() < 6000, "{path}: {}", response.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn bytes_after_a_json_value_are_ignored() {
     let server = Fixture::start(0).await;
     let task = r#"{"ID":"t","Script":"stream|from()","dbrps":[{"db":"d","rp":"r"}]} and more"#;

@@ -6,32 +6,12 @@ use member::membership::Responses;
 use member::targets::GetFailedScrapes;
 use model::Time;
 use model::ended::Measurements;
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// How long a stale marker waits for a sample of `up`. Prometheus may send that in another batch, 5 seconds later.
 const STALE_DELAY: Duration = Duration::from_secs(10);
-
-/// The memory for markers that wait. The alerts of further ones end with the TTL of their groups.
-const WAITING_BYTES_MAX: usize = 16 << 20;
-
-pub(crate) struct EndedSeries {
-    /// With the catalog's index of the tasks that they were collected from.
-    measurements: Mutex<Option<(u64, Arc<Measurements>)>>,
-    waiting_bytes: Arc<Semaphore>,
-}
-
-impl Default for EndedSeries {
-    fn default() -> EndedSeries {
-        EndedSeries {
-            measurements: Mutex::default(),
-            waiting_bytes: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
-        }
-    }
-}
 
 impl Engine {
     /// The measurements that tasks with `resolveOnExpiry()` read. There are none while a member cannot read markers.
@@ -41,7 +21,7 @@ impl Engine {
         }
 
         let known = self.host.runs.known.lock();
-        let mut cached = self.ended_series.measurements.lock();
+        let mut cached = self.markers.measurements.lock();
         if let Some((_, measurements)) = cached.as_ref().filter(|(index, _)| *index == known.index) {
             return measurements.clone();
         }
@@ -73,7 +53,7 @@ impl Engine {
             return;
         }
         let bytes = u32::try_from(by_time.values().map(Vec::len).sum::<usize>()).unwrap_or(u32::MAX);
-        let Ok(memory) = self.ended_series.waiting_bytes.clone().try_acquire_many_owned(bytes) else {
+        let Ok(memory) = self.markers.waiting_bytes.clone().try_acquire_many_owned(bytes) else {
             return;
         };
 

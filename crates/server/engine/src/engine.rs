@@ -1,10 +1,10 @@
 //! The engine of one member: its state, cluster operations and shutdown.
 
 use crate::builders::Builders;
-use crate::ended_series::EndedSeries;
 use crate::ending::EndingTasks;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
+use crate::markers::Markers;
 use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
@@ -56,7 +56,7 @@ pub struct Engine {
     pub(crate) backing_up: Arc<tokio::sync::Mutex<()>>,
     pub(crate) ending: EndingTasks,
     pub inputs: Inputs,
-    pub(crate) ended_series: EndedSeries,
+    pub(crate) markers: Markers,
     /// Writes rejected because the tasks did not keep up.
     pub(crate) refused: AtomicU64,
     /// Accepted points that no task reads.

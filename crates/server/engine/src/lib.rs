@@ -21,6 +21,7 @@ mod health;
 pub mod inputs;
 mod isolation;
 mod load_dir;
+mod markers;
 mod open;
 mod overrides;
 mod pending;

@@ -43,7 +43,7 @@ impl Engine {
             backing_up: Arc::default(),
             ending: EndingTasks::default(),
             inputs: Inputs::default(),
-            ended_series: Default::default(),
+            markers: Default::default(),
             refused: AtomicU64::new(0),
             unread: UnreadPoints::default(),
             started: Instant::now(),

@@ -215,6 +215,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     crate::forget::serve(&host);
     crate::backfill_notice::serve(&host);
     crate::renewal::serve(&host);
+    crate::table_rows::serve(&host);
     crate::trial::serve(&host);
 
     // Choose between a cluster and a single server. The workers must not outlive a failure.

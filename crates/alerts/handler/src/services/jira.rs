@@ -70,19 +70,14 @@ impl Issue {
         let search = json!({ "jql": self.jql, "maxResults": 1, "fields": ["status"] });
         // Transitions are found by name.
         let search = Request::json(&self.search_url, &search).header("Accept-Language", "en".to_owned());
-        search.then(move |response| self.create_or_amend(response))
-    }
-
-    fn create_or_amend(self, search_result: &Value) -> Result<Option<Request>, DeliveryError> {
-        let Some(issues) = search_result.get("issues") else {
-            let why = "the response to the search has no list of issues: check the URL and the proxy";
-            return Err(DeliveryError::retryable(FAILED, why));
-        };
-
-        if let Some(key) = issues[0]["key"].as_str() {
-            return self.amend(key, issues[0]["fields"]["status"]["statusCategory"]["key"] == "done");
-        }
-        Ok(self.is_firing.then(|| Request::json(format!("{}/issue", self.api), &self.fields.json(&[]))))
+        search.then(move |found| match found["issues"][0]["key"].as_str() {
+            Some(key) => {
+                self.amend(key, found["issues"][0]["fields"]["status"]["statusCategory"]["key"] == "done")
+            }
+            None => Ok(self
+                .is_firing
+                .then(|| Request::json(format!("{}/issue", self.api), &self.fields.json(&[])))),
+        })
     }
 
     fn amend(self, key: &str, is_done: bool) -> Result<Option<Request>, DeliveryError> {

@@ -96,13 +96,13 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
         &["Not saved: pending: 5 is not a duration"],
     );
     assert_eq!(
-        edit(&server, "telegraf-cpu", "save", &[("var.pending", "5m"), ("var.unit", " %")]).await.status,
+        edit(&server, "telegraf-cpu", "save", &[("var.pending", "5m"), ("var.unit", " pct")]).await.status,
         303
     );
     let vars = &call(&server, "GET", "tasks/telegraf-cpu", Value::Null).await["vars"];
     assert_eq!(
         (&vars["pending"]["value"], &vars["unit"]["value"]),
-        (&json!(300_000_000_000_u64), &json!(" %"))
+        (&json!(300_000_000_000_u64), &json!(" pct"))
     );
     shows(&server.get("/console/tasks/telegraf-cpu").await, &["5 min of 5 min"]);
 }

@@ -263,7 +263,6 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
     calls.serve(host, |host, call: GetLive| async move { host.live(&call).await });
     calls.serve(host, |host, call: GetRuleGroups| async move { host.rule_groups(&call).await });
-    crate::table_rows::serve(host);
     calls.serve(host, |host, GetTargets| async move { host.targets.all() });
     calls.serve(host, |host, GetFailedScrapes(times)| async move { host.targets.failed_scrapes(&times) });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });

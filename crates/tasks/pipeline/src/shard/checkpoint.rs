@@ -19,6 +19,9 @@ const CHUNK: usize = 256;
 
 pub(super) const ARRIVALS: &[u8] = b"r";
 
+/// The prefix of the chunks that mark the series which have ended.
+pub(super) const MARKS: &[u8] = b"e";
+
 const OBSERVATION: &[u8] = b"v";
 
 /// What is added to the number of a node in the keys of its summary.
@@ -83,7 +86,7 @@ impl SaveTracker {
 
     pub(crate) fn series_freed(&mut self) {
         self.series = 0;
-        self.dropped.extend([b"s".to_vec(), ARRIVALS.to_vec(), super::ended::MARKS.to_vec()]);
+        self.dropped.extend([b"s".to_vec(), ARRIVALS.to_vec(), MARKS.to_vec()]);
     }
 
     pub(crate) fn space_freed(&mut self, at: usize) {

@@ -5,7 +5,7 @@
 mod tests;
 
 use super::Shard;
-use super::checkpoint::{Error, Sink, Source, decode, encode, number, with_number};
+use super::checkpoint::{Error, MARKS, Sink, Source, decode, encode, number, with_number};
 use super::walk::Cause;
 use crate::node::Effects;
 use crate::reach::Reach;
@@ -13,9 +13,8 @@ use model::ended::{CONFIRMED, FIELD, SUSPECTED};
 use model::{Identity, Series, SourceRun, TagSet, Time, Value};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// The checkpoint's key of [`EndedSeries::complete_from`], and the prefix of the chunks of marks.
+/// The checkpoint's key of [`EndedSeries::complete_from`].
 const COMPLETE_FROM: &[u8] = b"c";
-pub(super) const MARKS: &[u8] = b"e";
 
 /// The number of series in a chunk of marks.
 const CHUNK: usize = 4096;

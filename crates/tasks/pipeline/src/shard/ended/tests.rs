@@ -1,3 +1,5 @@
+//! Alerts that end with their series.
+
 use crate::checkpoint::SavedTask;
 use crate::fixture::{Store, task};
 use crate::task::RestoredLevels;
