@@ -244,7 +244,7 @@ fn dbrps(request: &Map<String, Value>) -> Vec<Dbrp> {
 }
 
 /// A variable as people write it. Servers show durations in nanoseconds, and add an empty description.
-fn plain(var: &Value) -> Value {
+pub fn plain(var: &Value) -> Value {
     let value = &var["value"];
     let value = match var["type"].as_str() {
         Some("duration") => {

@@ -206,7 +206,7 @@ async fn serve(
     };
 
     let listener = listener.with_opentsdb(ports::open(config, &backend.listeners)?);
-    scraper::start(&engine, options::scraped_bytes_max(config));
+    let scrapers = scraper::start(&engine, Path::new(&config.data_dir), options::scraped_bytes_max(config));
     watchdog::start(&engine, config.farad.self_alert_delay);
     if !config.farad.heartbeat_url.is_empty() {
         let heartbeat = Heartbeat::new(&config.farad.heartbeat_url, config.farad.heartbeat_interval)?;
@@ -247,6 +247,7 @@ async fn serve(
     let graceful_shutdown = async {
         // Other members take over from this one before anything else ends.
         engine.leave(LEAVE_LIMIT).await;
+        scrapers.stop();
         // The API stops first, so that nothing new comes in while the engine finishes.
         let _ = stop.send(true);
         if tokio::time::timeout(config.http.shutdown_timeout, serving).await.is_err() {

@@ -41,7 +41,7 @@ const RULES: &[(&str, &str)] = &[
         "they have used, host, path",
     ),
     (
-        ".measurement('uneven')|shift(1ms)|join(stream|from().measurement('uneven')).as('a', 'b')|log()",
+        ".measurement('uneven').where(lambda: isPresent(\"n\"))|shift(1ms)|join(stream|from().measurement('uneven')).as('a', 'b')|log()",
         "set .tolerance()",
     ),
     (".measurement('uneven')|shift(1h)|join(stream|from().measurement('uneven')).as('a', 'b')|log()", ""),

@@ -558,3 +558,46 @@ rack = "r1"
         assert!(site.log().contains(message), "{message} is missing in\n{}", site.log());
     }
 }
+
+#[test]
+fn the_alert_of_a_target_that_is_removed_during_a_restart_is_resolved() {
+    let site = Site::new();
+    let exporters = [(); 2].map(|()| {
+        test_support::http::Server::start(|_| test_support::http::Response::new(200, &[], "load 9\n"))
+    });
+    let targets = exporters.each_ref().map(|exporter| exporter.url().replace("http://", ""));
+    let configure = |targets: &[String]| {
+        site.configure(&format!(
+            "[[static-discovery]]\nenabled = true\nid = 'd'\ntargets = {targets:?}\n\
+             [[scraper]]\nenabled = true\nname = 's'\ndb = 'db'\nrp = 'rp'\nscrape-interval = '1s'\nscrape-timeout = '1s'\n\
+             discoverer-service = 'static-discovery'\ndiscoverer-id = 'd'\n"
+        ));
+    };
+    let fires = |server: &Server, expected: &[String]| {
+        until("the alerts", || {
+            let listed: Value = server.request("GET", "/kapacitor/v1/alerts", "").body.parse().expect("JSON");
+            let ids: Vec<&str> = listed["alerts"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|alert| alert["id"].as_str())
+                .collect();
+            ids.len() == expected.len() && expected.iter().all(|target| ids.contains(&target.as_str()))
+        });
+    };
+
+    configure(&targets);
+    let server = site.start();
+    let script = "dbrp \"db\".\"rp\"\nstream|from().measurement('load').groupBy('instance').groupTTL(1h)\
+                  |alert().id('{{ .Tags.instance }}').crit(lambda: TRUE).resolveOnExpiry().topic('t')";
+    site.kapacitor(&["apply", "-f", &site.save("tasks/t.tick", script)]);
+    fires(&server, &targets);
+
+    // The scrape that has raised an alert may have begun before the task was known.
+    let scrapes = exporters[1].requests().len();
+    until("two more scrapes", || exporters[1].requests().len() >= scrapes + 2);
+    server.terminate();
+
+    configure(&targets[..1]);
+    fires(&site.start(), &targets[..1]);
+}

@@ -185,3 +185,25 @@ fn forgetting_a_host_spares_the_others_of_a_wider_group() {
     until("the host to be forgotten", || !server.endpoint("t", "hosts").contains("old"));
     assert!(server.endpoint("t", "hosts").contains("other"));
 }
+
+#[test]
+fn the_released_cpu_task_is_replaced_unless_it_has_its_own_grouping() {
+    let site = Site::new();
+    let server = site.start();
+    site.kapacitor(&["library", "install", "metric_sum"]);
+    let released = r#"{template-id: metric_sum, dbrps: [{db: prometheus, rp: autogen}], vars: {
+        measurement: {type: string, value: node_cpu_seconds_total}, cumulative: {type: bool, value: true},
+        filter: {type: lambda, value: '"mode" == ''idle'''},
+        value: {type: lambda, value: '100.0 * (1.0 - "sum" / float("count"))'},
+        warn: {type: float, value: 70.0}, crit: {type: float, value: 98.0},
+        groups: {type: list, value: [{type: string, value: TAG}]}}}"#;
+
+    for (tag, template) in [("machine", "metric_sum"), ("instance", "node_cpu")] {
+        site.kapacitor(&["apply", "-f", &site.save("tasks/node-cpu.yaml", &released.replace("TAG", tag))]);
+        site.kapacitor(&["library", "install", "node-exporter"]);
+        assert_eq!(task(&server, "node-cpu")["template-id"], template);
+    }
+
+    let vars = &task(&server, "node-cpu")["vars"];
+    assert_eq!((&vars["warn"]["value"], &vars["filter"]), (&json!(70), &Value::Null));
+}

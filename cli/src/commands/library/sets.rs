@@ -1,6 +1,6 @@
 //! The task files of a set, with what the user has changed in the installed tasks.
 
-use crate::definition::{Definition, server, write_yaml};
+use crate::definition::{Definition, plain, server, write_yaml};
 use crate::session::{Failure, Session};
 use config::load_dir::{File, Kind};
 use offline::library::{SUPERSEDED, Set};
@@ -30,7 +30,17 @@ pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<
                 writeln!(session.err, "{id} is left as it is: it does not use the library's template")?;
                 continue;
             }
+
             keep_overrides(id, &mut task, installed);
+            if *template != task["template-id"]
+                && let Some(name) = undeclared_variable(&task)
+            {
+                writeln!(
+                    session.err,
+                    "{id} is left as it is: you have set {name}, which its new template lacks"
+                )?;
+                continue;
+            }
         }
 
         let own = installed.as_ref().and_then(|installed| installed.get("dbrps"));
@@ -42,10 +52,16 @@ pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<
 
 fn keep_overrides(id: &str, task: &mut Map<String, Value>, installed: &Map<String, Value>) {
     for (name, var) in installed.get("vars").and_then(Value::as_object).into_iter().flatten() {
-        if !is_superseded(id, name, &var["value"]) {
+        if !is_superseded(id, name, &plain(var)["value"]) {
             task.entry("vars").or_insert(json!({}))[name] = var.clone();
         }
     }
+}
+
+fn undeclared_variable(task: &Map<String, Value>) -> Option<&String> {
+    let program = tick::parse(offline::library::template(task.get("template-id")?.as_str()?)?).ok()?;
+    let declared = tick::declared_vars(&program);
+    task.get("vars")?.as_object()?.keys().find(|name| declared.iter().all(|var| var.name.name != **name))
 }
 
 fn is_superseded(id: &str, name: &str, value: &Value) -> bool {

@@ -29,7 +29,7 @@ pub struct Field {
     pub alias: Option<&'static str>,
     /// A list of tables that may also be written as one table.
     pub(crate) single: bool,
-    /// An element that the API adds has the default instead of the zero value.
+    /// An element that the API adds has the default instead of the zero value. For a setting of our own, any element has.
     pub(crate) preset: bool,
     /// A zero value (empty, 0, false) is replaced by the default after everything is read.
     pub(crate) filled: bool,
@@ -271,7 +271,10 @@ macro_rules! tables {
 
         impl $crate::setting::Setting for $name {
             fn zero() -> Self {
-                Self { $($field: <$type as $crate::setting::Setting>::zero(),)* }
+                let default = Self::default();
+                let zero = Self { $($field: <$type as $crate::setting::Setting>::zero(),)* };
+                let mut presets = $crate::setting::Table::fields(&zero).iter().map(|field| field.own && field.preset);
+                Self { $($field: if presets.next() == Some(true) { default.$field } else { zero.$field },)* }
             }
 
             fn added() -> Self {

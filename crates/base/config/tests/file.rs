@@ -373,3 +373,11 @@ fn files_of_packages_suit_telegraf() {
         assert!(config.farad.partial_writes, "{name}");
     }
 }
+
+#[test]
+fn a_scraper_honors_timestamps_unless_its_section_says_otherwise() {
+    let text =
+        "data_dir = '/d'\n[[scraper]]\nname = 'a'\n[[scraper]]\nname = 'b'\nhonor-timestamps = false\n";
+    let (config, _) = Config::from_toml(text).expect("a valid file");
+    assert_eq!(Vec::from_iter(config.scraper.iter().map(|scraper| scraper.honor_timestamps)), [true, false]);
+}

@@ -20,10 +20,11 @@ pub struct Document {
 impl Document {
     /// An empty file is an empty mapping.
     pub fn from_yaml(text: &str) -> Result<Document, SyntaxError> {
-        let text = yaml::without_final_separator(text);
+        let (text, repair) = crate::spaces::repair_yaml(text);
+        let text = yaml::without_final_separator(&text);
         let values = yaml::values(text)?;
         let spelling = yaml::spelling(text, &values);
-        let warnings = commented_values(text, &values);
+        let warnings = repair.into_iter().chain(commented_values(text, &values)).collect();
         Ok(Document { values: mapping(values)?, spelling, warnings })
     }
 

@@ -7,6 +7,7 @@ mod document;
 pub mod json;
 mod lines;
 mod setting_error;
+mod spaces;
 mod syntax;
 mod text;
 pub mod yaml;
@@ -15,7 +16,8 @@ pub use directory::{extension, find};
 pub use document::{Document, bare_duration_warning, respell};
 pub use lines::Lines;
 pub use setting_error::SettingError;
-pub use syntax::{SyntaxError, non_breaking_space};
+pub use spaces::non_breaking_space;
+pub use syntax::SyntaxError;
 pub use text::{Decoder, EncodingError, Utf8Reader, decode, encode_like, to_utf8};
 
 use std::fs::File;

@@ -121,9 +121,6 @@ fn explain(text: &str, error: &Error) -> SyntaxError {
     let (line, column) = error.location().map_or((0, 0), |at| (at.line() as usize, at.column() as usize));
     let row = text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
     let original = UserMessageFormatter.format_message(error.original_error());
-    if let Some(advice) = crate::non_breaking_space(text, line) {
-        return SyntaxError { line, column, message: advice.to_owned() };
-    }
 
     let message = match error.original_error() {
         Error::MultipleDocuments { .. } => {
@@ -137,7 +134,11 @@ fn explain(text: &str, error: &Error) -> SyntaxError {
             None => original.escape_debug().to_string().replace("\\'", "'").replace("\\\"", "\""),
         },
     };
-    SyntaxError { line, column, message }
+
+    match crate::non_breaking_space(text, line) {
+        Some(advice) => SyntaxError { line, column, message: format!("{message} ({advice})") },
+        None => SyntaxError { line, column, message },
+    }
 }
 
 /// What to change in a row for which the parser has this message.

@@ -10,14 +10,7 @@ use rustls::{CertificateError, Error, OtherError};
 /// Reconsiders webpki's `refusal` of a listed certificate. The certificate must still be current and name the host.
 pub fn verify(cert: &CertificateDer<'_>, host: &ServerName<'_>, refusal: Error) -> Result<(), Error> {
     // webpki checks the validity period before it reports either of these.
-    let is_excused = match &refusal {
-        Error::InvalidCertificate(CertificateError::Other(OtherError(why))) => {
-            matches!(why.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
-        }
-        other => lacks_alternative_names(other),
-    };
-
-    if !is_excused {
+    if !is_marked_as_authority(&refusal) && !lacks_alternative_names(&refusal) {
         return Err(refusal);
     }
 
@@ -25,6 +18,11 @@ pub fn verify(cert: &CertificateDer<'_>, host: &ServerName<'_>, refusal: Error) 
         Err(error) if lacks_alternative_names(&error) && has_common_name(cert, &host.to_str()) => Ok(()),
         verified => verified,
     }
+}
+
+pub fn is_marked_as_authority(error: &Error) -> bool {
+    let Error::InvalidCertificate(CertificateError::Other(OtherError(why))) = error else { return false };
+    matches!(why.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
 pub fn lacks_alternative_names(error: &Error) -> bool {

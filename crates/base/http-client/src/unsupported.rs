@@ -1,7 +1,7 @@
 //! Explains certificates that Go accepts and rustls does not, and how to replace them.
 
 use crate::der::{Fields, values};
-use crate::listed::lacks_alternative_names;
+use crate::listed::{is_marked_as_authority, lacks_alternative_names};
 use rustls::pki_types::{CertificateDer, alg_id};
 use rustls::{AlertDescription, CertificateError, Error, OtherError};
 use std::sync::Arc;
@@ -28,6 +28,8 @@ pub enum Flaw {
     Version1,
     #[error("has no subject alternative name")]
     NoAlternativeName,
+    #[error("is marked as an authority (CA:TRUE), so it is trusted only if it is itself in the CA file")]
+    Authority,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +52,11 @@ pub fn explain<'a>(
     cert: &CertificateDer<'_>,
     mut issuers: impl Iterator<Item = &'a CertificateDer<'a>>,
 ) -> Error {
-    let own_flaw = if lacks_alternative_names(&error) { Some(Flaw::NoAlternativeName) } else { flaw(cert) };
+    let own_flaw = if lacks_alternative_names(&error) {
+        Some(Flaw::NoAlternativeName)
+    } else {
+        flaw(cert).or(is_marked_as_authority(&error).then_some(Flaw::Authority))
+    };
 
     let cause = if let Some(flaw) = own_flaw {
         Unsupported { certificate: "the server's certificate", flaw }

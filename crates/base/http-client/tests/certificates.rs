@@ -68,6 +68,11 @@ async fn a_certificate_works_or_its_error_has_the_cause_and_the_remedy() {
         ("good", format!("-newkey rsa:2048 {NAME}")),
         ("sha-1", format!("-newkey rsa:2048 -sha1 {NAME}")),
         ("nameless", "-newkey rsa:2048 -addext basicConstraints=CA:FALSE".to_owned()),
+        (
+            "authority",
+            "-newkey rsa:2048 -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:TRUE"
+                .to_owned(),
+        ),
         ("rsa-1024", format!("-newkey rsa:1024 {NAME}")),
         ("p-521", format!("-newkey ec -pkeyopt ec_paramgen_curve:P-521 {NAME}")),
     ] {
@@ -83,6 +88,7 @@ async fn a_certificate_works_or_its_error_has_the_cause_and_the_remedy() {
         ("version-1", "X.509 version 1", true),
         ("sha-1", "SHA-1", true),
         ("nameless", "no subject alternative name", true),
+        ("authority", "marked as an authority", true),
         ("rsa-1024", "fewer than 2048 bits", false),
         ("p-521", "P-521", false),
     ] {

@@ -239,3 +239,15 @@ async fn invalid_requests_are_refused() {
         );
     }
 }
+
+/// Grafana uses the root route without a check.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_has_a_route_without_a_routing_tree() {
+    let status = get(&Fixture::start(0).await, "/api/v2/status").await;
+    let file: Value =
+        files::yaml::parse(status["config"]["original"].as_str().expect("a text")).expect("YAML");
+    assert!(
+        file["route"]["receiver"].is_string() && file["route"]["receiver"] == file["receivers"][0]["name"],
+        "{file}"
+    );
+}

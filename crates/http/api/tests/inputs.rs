@@ -1,6 +1,6 @@
 //! Writes in other formats than line protocol.
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, notified_levels};
 use flate2::Compression;
 use flate2::read::{GzDecoder, ZlibEncoder};
 use flate2::write::GzEncoder;
@@ -77,6 +77,46 @@ async fn remote_write() {
     }
 
     assert_eq!(server.points(), points);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_marker_ends_an_alert_unless_its_scrape_has_failed() {
+    const STALE: u64 = 0x7ff0_0000_0000_0002;
+
+    let server = Fixture::start(1 << 20).await;
+    let directory = tempfile::tempdir().expect("a directory");
+    let log = directory.path().join("alerts.log");
+    let script = format!(
+        "stream|from().measurement('m').groupBy('instance').groupTTL(1h)|alert().id('{{{{ .Tags.instance }}}}')\
+         .crit(lambda: TRUE).stateChangesOnly().resolveOnExpiry().log('{}')",
+        log.display()
+    );
+    let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});
+    assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
+    let send = async |name: &str, instance: &str, bits: u64, milliseconds: u8| {
+        let label = |name: &str, value: &str| {
+            field(1, &[field(1, name.as_bytes()), field(2, value.as_bytes())].concat())
+        };
+        let sample = field(2, &[&[0x09], &bits.to_le_bytes()[..], &[0x10, milliseconds]].concat());
+        let request = field(1, &[label("__name__", name), label("instance", instance), sample].concat());
+        assert_eq!(
+            server.send("POST", "/api/v1/prom/write?db=d&rp=r", &[], &snappy(&request)).await.status,
+            204
+        );
+    };
+    for instance in ["failed", "removed"] {
+        send("m", instance, 1_f64.to_bits(), 1).await;
+    }
+
+    send("m", "failed", STALE, 2).await;
+    send("up", "failed", 0_f64.to_bits(), 2).await;
+    send("m", "removed", STALE, 3).await;
+    assert_eq!(notified_levels(&log, 3).await, ["CRITICAL", "CRITICAL", "OK"]);
+
+    server.settle().await;
+    let firing: serde_json::Value = server.get("/kapacitor/v1/alerts").await.text().parse().expect("JSON");
+    assert_eq!((&firing["total"], &firing["alerts"][0]["id"]), (&json!(1), &json!("failed")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

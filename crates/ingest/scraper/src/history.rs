@@ -1,13 +1,14 @@
 //! What the earlier scrapes of a target contained, to skip repeated samples and to notice series that have ended.
 
 use model::ended::{CONFIRMED, FIELD, Measurements, SUSPECTED};
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A series has ended when this many successful scrapes in a row lack it.
 const MISSES_MAX: u64 = 3;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct History {
     /// The number of successful scrapes.
     scrapes: u64,
@@ -36,13 +37,22 @@ impl History {
         self.timestamps = timestamps;
 
         let scrapes = self.scrapes;
+
+        // With `honor-labels`, another target may still have the series. Its points then cancel the suspicion.
+        let missed = self.watched.iter().filter(|(_, seen)| **seen + 1 == scrapes);
+        let mut lines = markers(missed.map(|(series, _)| series), SUSPECTED, now);
         let ended = self.watched.extract_if(|_, seen| *seen + MISSES_MAX <= scrapes);
-        markers(ended.map(|(series, _)| series), now)
+        lines.extend(markers(ended.map(|(series, _)| series), CONFIRMED, now));
+        lines
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.watched.is_empty() && self.timestamps.is_empty()
     }
 
     /// Returns the markers of all series.
     pub fn end(self, now: i64) -> Vec<u8> {
-        markers(self.watched.into_keys(), now)
+        [SUSPECTED, CONFIRMED].map(|value| markers(self.watched.keys(), value, now)).concat()
     }
 }
 
@@ -74,14 +84,11 @@ impl Scrape<'_> {
     }
 }
 
-/// A target's series have no other writer, so their end is confirmed at once.
-fn markers(ended: impl Iterator<Item = Box<[u8]>>, now: i64) -> Vec<u8> {
+fn markers(series: impl Iterator<Item = impl AsRef<[u8]>>, value: i64, now: i64) -> Vec<u8> {
     let mut lines = Vec::new();
-    for series in ended {
-        for value in [SUSPECTED, CONFIRMED] {
-            lines.extend(&series);
-            lines.extend(format!(" {FIELD}={value}i {now}\n").bytes());
-        }
+    for series in series {
+        lines.extend(series.as_ref());
+        lines.extend(format!(" {FIELD}={value}i {now}\n").bytes());
     }
     lines
 }
@@ -117,7 +124,7 @@ mod tests {
         scrape(&mut history, &[("a", NOW), ("b", 5), ("unwatched", NOW)]);
 
         let markers: Vec<String> = (0..4).map(|_| scrape(&mut history, &[("b", 5)]).1).collect();
-        assert_eq!(markers, ["", "", "a __ended__=1i 100\na __ended__=2i 100\n", ""]);
+        assert_eq!(markers, ["a __ended__=1i 100\n", "", "a __ended__=2i 100\n", ""]);
         assert_eq!(history.end(NOW), b"b __ended__=1i 100\nb __ended__=2i 100\n");
     }
 }

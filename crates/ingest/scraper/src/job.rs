@@ -153,9 +153,11 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         labels.push(("job".to_owned(), String::new()));
     }
 
-    let Scraper { name, db, rp, .. } = &job.section;
+    let Scraper { name, db, rp, honor_labels, .. } = &job.section;
+    // Targets that set their own labels may all have the same series, as replicas of a federation do.
+    let tags = if *honor_labels { Labels::new() } else { endpoint.tags.clone() };
     let history = job.histories.of(TargetId {
-        destination: Destination { db: db.clone(), rp: rp.clone(), tags: endpoint.tags.clone() },
+        destination: Destination { db: db.clone(), rp: rp.clone(), tags },
         scraper: name.clone(),
         url: endpoint.url().map(String::from).unwrap_or_default(),
     });

@@ -22,9 +22,13 @@ use relabel::Rules;
 use removed::Histories;
 use reqwest::Client;
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use tokio::sync::watch::Receiver;
 use tokio::task::{AbortHandle, JoinSet};
+
+/// In the data directory of a stopped server. A change of its format needs another name.
+const HISTORIES_FILE: &str = "scraped-series";
 
 /// A scraper that can start.
 struct PreparedScraper {
@@ -75,16 +79,47 @@ fn prepare_parts(config: &Config, section: &Scraper) -> Result<PreparedScraper, 
 
 /// Runs the scrapers of the configuration in force, which must have passed [`check`], until the engine is gone.
 /// `response_bytes_max` is the memory for the responses of all targets together.
-pub fn start(engine: &Arc<Engine>, response_bytes_max: u64) {
+pub fn start(engine: &Arc<Engine>, data_dir: &Path, response_bytes_max: u64) -> Scrapers {
     let targets_max = memory::targets_max(&engine.options().memory, process::open_files_max());
     let memory = Arc::new(Memory::new(response_bytes_max, targets_max));
-    tokio::spawn(follow(engine.configuration(), Arc::downgrade(engine), memory));
+
+    // After a crash, the file would be out of date.
+    let path = data_dir.join(HISTORIES_FILE);
+    let histories = Arc::new(Histories::decode(&std::fs::read(&path).unwrap_or_default()));
+    let _ = std::fs::remove_file(&path);
+
+    let task =
+        tokio::spawn(follow(engine.configuration(), Arc::downgrade(engine), memory, histories.clone()));
+    Scrapers { task: task.abort_handle(), histories, path }
 }
 
-async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, memory: Arc<Memory>) {
+/// The running scrapers of a server.
+pub struct Scrapers {
+    task: AbortHandle,
+    histories: Arc<Histories>,
+    path: PathBuf,
+}
+
+impl Scrapers {
+    /// Ends them, and saves what the next start needs to notice the targets that are gone by then.
+    pub fn stop(self) {
+        self.task.abort();
+        if let Some(bytes) = self.histories.take_encoded()
+            && let Err(error) = std::fs::write(&self.path, bytes)
+        {
+            tracing::warn!(%error, "cannot save the series of the scraped targets");
+        }
+    }
+}
+
+async fn follow(
+    mut configuration: Receiver<Arc<Config>>,
+    engine: Weak<Engine>,
+    memory: Arc<Memory>,
+    histories: Arc<Histories>,
+) {
     let mut running: BTreeMap<String, AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
-    let histories = Arc::new(Histories::default());
     tasks.spawn(removed::end_removed(histories.clone(), engine.clone()));
 
     loop {

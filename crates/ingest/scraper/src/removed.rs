@@ -1,10 +1,11 @@
-//! Ends the series of targets that are no longer scraped. A target's history outlasts its task, so a scraper that restarts
-//! with new settings ends only the targets that it has lost.
+//! Ends the series of targets that are no longer scraped. A target's history outlasts its task, so a scraper or a server
+//! that restarts with new settings ends only the targets that it has lost.
 
 use crate::history::History;
 use crate::relabel::Labels;
 use engine::Engine;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -16,14 +17,14 @@ const DELAY: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What decides the series of a target, together with its response.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Destination {
     pub db: String,
     pub rp: String,
     pub tags: Labels,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TargetId {
     pub destination: Destination,
     pub scraper: String,
@@ -52,6 +53,23 @@ impl Entry {
 }
 
 impl Histories {
+    /// Reads the result of [`Self::take_encoded`]. Without it, alerts of removed targets end with the TTL of their groups.
+    pub fn decode(bytes: &[u8]) -> Histories {
+        let saved: Vec<(TargetId, History)> = postcard::from_bytes(bytes).unwrap_or_default();
+        let entry = |history| Entry { history: Arc::new(Mutex::new(history)), unused_since: None };
+        let targets = saved.into_iter().map(|(target, history)| (target, entry(history))).collect();
+        Histories { targets: Mutex::new(targets), ..Histories::default() }
+    }
+
+    /// `None` if there is nothing to remember.
+    pub fn take_encoded(&self) -> Option<Vec<u8>> {
+        let targets = std::mem::take(&mut *self.targets.lock());
+        let histories =
+            targets.into_iter().map(|(target, entry)| (target, std::mem::take(&mut *entry.history.lock())));
+        let saved: Vec<(TargetId, History)> = histories.filter(|(_, history)| !history.is_empty()).collect();
+        postcard::to_stdvec(&saved).ok().filter(|_| !saved.is_empty())
+    }
+
     /// The target counts as removed once the result is dropped.
     pub fn of(&self, target: TargetId) -> Arc<Mutex<History>> {
         self.targets.lock().entry(target).or_default().history.clone()

@@ -135,7 +135,9 @@ impl<'a> Reach<'a> {
 
     pub(crate) fn reads(&self, origin: &Origin) -> bool {
         let is_above = |node: usize| self.above.iter().any(|(at, _)| *at == node);
-        self.task.sources.iter().any(|source| source.matches(origin) && is_above(source.node))
+        let is_selected =
+            self.task.sources.iter().any(|source| source.matches(origin) && is_above(source.node));
+        is_selected && self.task.in_dbrps(origin)
     }
 
     /// The tags that all series of a group certainly have.

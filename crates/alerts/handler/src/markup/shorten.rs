@@ -56,10 +56,21 @@ fn cut_end(message: &MarkedText, chars_max: usize) -> MarkedText {
     cut
 }
 
-/// Removes an incomplete tag or entity from the end of Telegram's HTML, and closes the elements that are open.
+/// Elements without an end tag.
+const VOID_ELEMENTS: [&str; 3] = ["br", "hr", "img"];
+
+/// Whether the text after a `<` makes it a tag, and not a comparison.
+fn is_tag(rest: &str) -> bool {
+    rest.starts_with(|first: char| first.is_ascii_alphabetic() || first == '/')
+}
+
+/// Removes an incomplete tag or entity from the end of HTML, and closes the elements that are open.
 pub(super) fn close_html(mut html: String) -> String {
-    if let Some(start) = html.rfind('<').filter(|start| !html[*start..].contains('>')) {
-        html.truncate(start);
+    if let Some((before, rest)) = html.rsplit_once('<')
+        && (rest.is_empty() || is_tag(rest))
+        && !rest.contains('>')
+    {
+        html.truncate(before.len());
     }
 
     let without_name = html.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || c == '#');
@@ -68,14 +79,32 @@ pub(super) fn close_html(mut html: String) -> String {
     }
 
     let mut open = Vec::new();
-    for tag in html.split('<').skip(1) {
+    for tag in html.split('<').skip(1).filter(|rest| is_tag(rest)) {
         if tag.starts_with('/') {
             open.pop();
         } else {
-            open.extend(tag.split([' ', '\n', '>']).next());
+            let name = tag.split([' ', '\n', '/', '>']).next();
+            open.extend(
+                name.filter(|name| !VOID_ELEMENTS.iter().any(|void| void.eq_ignore_ascii_case(name))),
+            );
         }
     }
 
     let closers: String = open.iter().rev().map(|name| format!("</{name}>")).collect();
     html + &closers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_elements_that_are_open_get_an_end_tag() {
+        for (cut, closed) in [
+            ("<b>x<br>y</b><i>z<br/><a hr", "<b>x<br>y</b><i>z<br/></i>"),
+            ("<b>free < 10 % &am", "<b>free < 10 % </b>"),
+        ] {
+            assert_eq!(close_html(cut.to_owned()), closed);
+        }
+    }
 }

@@ -37,7 +37,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         if group.delivery.provisional {
             body["provisional"] = true.into();
         }
-        Ok(Some(if group.is_plain() { fallback::request(post, body) } else { post.request(&body) }))
+        Ok(Some(if group.is_plain() { fallback::request(post, group, body) } else { post.request(&body) }))
     })
 }
 
@@ -59,7 +59,7 @@ pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
 
         let mut count = alerts_max.min(group.notification.alerts.len());
         if group.is_plain() {
-            return Ok(Some(fallback::request(post, body_with(count))));
+            return Ok(Some(fallback::request(post, group, body_with(count))));
         }
 
         loop {

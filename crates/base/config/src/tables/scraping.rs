@@ -60,7 +60,7 @@ tables! {
         /// Keeps a sample's own label where the target has one of the same name, as for a Pushgateway.
         honor_labels "honor-labels": bool = false, own;
         /// Uses the timestamps that a target gives its samples; otherwise they get the time of the scrape.
-        honor_timestamps "honor-timestamps": bool = true, own;
+        honor_timestamps "honor-timestamps": bool = true, own, preset;
         /// Tags the points of Kubernetes targets with their namespace, pod, service or node.
         kubernetes_tags "kubernetes-tags": bool = false, own;
         /// Rules that select targets and change their labels: the YAML list of Prometheus' relabel_configs.

@@ -43,15 +43,24 @@ fn counted_interval(query: &Step) -> Option<i64> {
 
 pub fn partial_intervals(flow: &Flow<'_>, found: &mut Findings) {
     for (at, query) in flow.steps().filter(|(_, step)| step.kind == "query") {
-        let is_aligned = ["align", "alignGroup", "cron"].iter().any(|name| query.property(name).is_some());
+        let Some(interval) = counted_interval(query).filter(|interval| *interval > 0) else { continue };
+        let starts_with_interval =
+            query.property("align").is_some() && every(query).is_some_and(|every| every % interval == 0);
+        let is_aligned =
+            starts_with_interval || ["alignGroup", "cron"].iter().any(|name| query.property(name).is_some());
+
         // The parts of intervals add up to the whole period.
         let is_only_summed = flow.steps().all(|(_, step)| step.kind == "sum" || !step.parents.contains(&at));
-        if let Some(interval) = counted_interval(query).filter(|_| !is_aligned && !is_only_summed) {
+        if !is_aligned && !is_only_summed {
             let message = format!(
-                "The query's range cuts its first and last interval of {}, so their counts and sums are too low.",
+                "The query is not aligned with its intervals of {}, so the counts and sums of the first and the last are too low.",
                 shown(interval)
             );
-            found.at(&query.call, message, "Add .align() or .alignGroup().");
+            found.at(
+                &query.call,
+                message,
+                "Add .alignGroup(), or .align() if every is a multiple of the interval.",
+            );
         }
     }
 }

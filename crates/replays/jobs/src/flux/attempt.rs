@@ -40,7 +40,12 @@ pub async fn attempt(
 
     let executed = async {
         let writes = ResultWrite::all(&sent.query);
-        if writes.as_ref().is_ok_and(Vec::is_empty) || !write_back::is_needed(&cluster).await? {
+        let is_split = match &writes {
+            Ok(writes) => !writes.is_empty() && write_back::is_needed(&cluster).await?,
+            // The version then only decides which error a failure has.
+            Err(_) => write_back::is_needed(&cluster).await.unwrap_or_default(),
+        };
+        if !is_split {
             return send(&sent.query).await?.finish().await;
         }
 

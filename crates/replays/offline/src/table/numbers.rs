@@ -5,7 +5,8 @@ use crate::notation::value_from;
 use model::Value;
 
 /// What exports write for a missing value, in lower case.
-const MISSING: [&str; 8] = ["-", "–", "—", "na", "n/a", "nan", "null", "undefined"];
+const MISSING: [&str; 12] =
+    ["-", "–", "—", "na", "n/a", "#n/a", "#div/0!", "#value!", "#ref!", "nan", "null", "undefined"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum DecimalMark {
@@ -46,8 +47,8 @@ pub(super) fn is_spreadsheet_error(cell: &str) -> bool {
     }
 
     let Some(name) = cell.strip_prefix('#') else { return false };
-    let is_not_available = ["N/A", "N/D", "NV"].iter().any(|known| known.eq_ignore_ascii_case(name));
-    is_not_available || (name.ends_with(['!', '?']) && !name.contains(char::is_whitespace))
+    let is_capitalized_word = !name.contains(|char: char| char.is_whitespace() || char.is_lowercase());
+    ["N/A", "N/D", "NV"].contains(&name) || (is_capitalized_word && name.ends_with(['!', '?']))
 }
 
 /// True if a column has numbers, and otherwise only missing values.

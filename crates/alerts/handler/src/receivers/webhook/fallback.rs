@@ -1,24 +1,24 @@
 //! The smaller form of a webhook's notification, for a receiver that has refused the full one.
 //!
-//! It has one firing alert, which is enough to page. It has all resolved ones, because a receiver that tracks fingerprints
+//! It has the most severe firing alert, which is enough to page. It has all resolved ones, because a receiver that tracks fingerprints
 //! may know any of them from an earlier notification.
 
 use super::Post;
+use crate::receivers::group::Group;
 use crate::web::{Request, clip};
 use serde_json::Value;
 
 const ANNOTATION_CHARS_MAX: usize = 256;
 
-/// `body` is the full notification.
-pub(super) fn request(post: Post, mut body: Value) -> Request {
-    let Value::Array(alerts) = body["alerts"].take() else { return post.request(&body) };
-    let (firing, resolved): (Vec<_>, Vec<_>) =
-        alerts.into_iter().partition(|alert| alert["status"] == "firing");
+/// `body` is the group's full notification.
+pub(super) fn request(post: Post, group: &Group<'_>, mut body: Value) -> Request {
+    let Value::Array(listed) = body["alerts"].take() else { return post.request(&body) };
+    let is_firing = |alert: &Value| alert["status"] == "firing";
+    let worst = group.reduced().notification.json(group.external_url(), 1)["alerts"][0].take();
+    let resolved = listed.into_iter().filter(|alert| !is_firing(alert));
+    let total = group.notification.alerts.len() as u64;
 
-    let truncated = body["truncatedAlerts"].as_u64().unwrap_or_default();
-    let total = truncated + (firing.len() + resolved.len()) as u64;
-
-    let mut alerts: Vec<Value> = firing.into_iter().take(1).chain(resolved).collect();
+    let mut alerts: Vec<Value> = Some(worst).filter(is_firing).into_iter().chain(resolved).collect();
     for alert in &mut alerts {
         shorten_values(&mut alert["annotations"]);
     }

@@ -3,7 +3,9 @@
 use super::Evidence;
 use super::groups::METRIC_NAME;
 use model::{Row, Value};
+use pipeline::nodes::from::From;
 use std::sync::Arc;
+use tick::ast::{Expr, ExprKind};
 
 /// Messages of each parent after which a join should have matched.
 const INPUT_MIN: u64 = 10;
@@ -32,8 +34,10 @@ pub(super) fn silent_joins(evidence: &Evidence<'_>) -> Vec<SilentJoin> {
             |parent: &usize| evidence.emitted(*parent) / graph.nodes[*parent].children.len() as u64;
         let received: Vec<u64> = node.parents.iter().map(per_child).collect();
         let filters_fields = evidence.sources_above(at).iter().any(|source| {
-            let mut read = source.filter.iter().flat_map(|filter| filter.references());
-            read.any(|name| evidence.samples(source).any(|sample| sample.fields.contains_key(name)))
+            let filter = graph.nodes[source.node].downcast::<From>().and_then(|from| from.filter.as_deref());
+            let is_field =
+                |name: &str| evidence.samples(source).any(|sample| sample.fields.contains_key(name));
+            filter.is_some_and(|filter| reads_field(filter, &is_field))
         });
 
         let above: Vec<&str> = graph.above(at).iter().map(|above| graph.nodes[*above].kind.name).collect();
@@ -46,6 +50,19 @@ pub(super) fn silent_joins(evidence: &Evidence<'_>) -> Vec<SilentJoin> {
         })
     };
     (0..graph.nodes.len()).filter_map(silent).collect()
+}
+
+/// Whether a filter reads the value of a field. One that only asks whether it is present passes nearly all points.
+fn reads_field(filter: &Expr, is_field: &dyn Fn(&str) -> bool) -> bool {
+    let reads = |part: &Expr| reads_field(part, is_field);
+    match &filter.kind {
+        ExprKind::Reference(name) => is_field(name),
+        ExprKind::Unary { operand, .. } => reads(operand),
+        ExprKind::Binary { left, right, .. } => reads(left) || reads(right),
+        ExprKind::Call(call) => call.name.name != "isPresent" && call.args.iter().any(reads),
+        ExprKind::Lambda(body) => reads(body),
+        _ => false,
+    }
 }
 
 impl SilentJoin {

@@ -18,6 +18,8 @@ struct Fixture {
     series: Vec<String>,
     store: Store,
     now: Time,
+    /// The database of the next points.
+    db: &'static str,
 }
 
 impl Fixture {
@@ -31,6 +33,7 @@ impl Fixture {
             series: Vec::new(),
             store: Store(BTreeMap::new()),
             now: 1_700_000_000 * SECOND,
+            db: "db",
         }
     }
 
@@ -38,7 +41,7 @@ impl Fixture {
     /// makes it a suspicion, and `!` a confirmation.
     fn write(&mut self, lines: &str) -> String {
         self.reload();
-        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        let origin = Arc::new(Origin { db: self.db.into(), rp: "rp".into(), name: "m".into() });
         let mut entry = Entry { clock: self.now, first_series: self.series.len() as u32, ..Entry::default() };
         let (mut numbers, mut values, mut markers) = (Vec::new(), Column::default(), Column::default());
 
@@ -138,4 +141,16 @@ fn series_that_were_freed_get_time_to_return() {
     fixture.write("a2");
     fixture.now += 300 * SECOND;
     assert_eq!(fixture.write("a2? a2!"), "host=a Ok");
+}
+
+#[test]
+fn a_series_of_another_database_keeps_no_alert_firing() {
+    let mut fixture = Fixture::new("", ".resolveOnExpiry()");
+    assert_eq!(fixture.write("a1"), "host=a Critical");
+
+    fixture.db = "other";
+    assert_eq!(fixture.write("a2"), "");
+
+    fixture.db = "db";
+    assert_eq!(fixture.write("a1? a1!"), "host=a Ok");
 }
