@@ -118,7 +118,7 @@ impl Shard {
         let has_groups = self.tasks.iter().any(|running| {
             let mut spaces =
                 running.task.sources.iter().map(|source| &self.spaces[running.spaces[source.node].1]);
-            running.task.graph.resolves_on_expiry() && spaces.any(|space| space.len() > 0)
+            running.task.graph.resolves_on_expiry() && spaces.any(|space| !space.is_empty())
         });
         if has_groups {
             self.ended.complete_from = now.saturating_add(INTERVAL_MAX);
