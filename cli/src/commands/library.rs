@@ -60,7 +60,7 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
     }
 
     for (name, about) in templates {
-        writeln!(session.out, "{name:<18} {about}")?;
+        writeln!(session.out, "{name:<15} {about}")?;
     }
     Ok(())
 }

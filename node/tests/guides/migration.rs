@@ -145,6 +145,8 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
         ]);
         old_site.kapacitor(&["enable", id]);
     }
+    let handler = json!({"id": "chat", "topic": "disks", "kind": "post", "options": {"url": receiver.url()}});
+    old_site.kapacitor(&["define-topic-handler", &old_site.save("chat.json", &handler.to_string())]);
     old.write("telegraf", "autogen", "disk,host=db01 v=9");
     let backup = kapacitor_db(&receiver.url(), &["disk/db01"]);
     let backups = http::Server::start(move |_| Response::new(200, &[], backup.clone()));
@@ -207,6 +209,7 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     new.terminate();
     assert_eq!(subscriptions(&influxd), [""; 0]);
     let _old = old_site.start();
+    old_site.kapacitor(&["delete", "topic-handlers", "disks", "chat"]);
     guide.mentioned("kapacitor -url http://old:9092 apply -f DIR");
     assert!(old_site.kapacitor(&["list", "topic-handlers"]).contains("chat"));
 }

@@ -28,6 +28,11 @@ const CHANGES: &[Change] = &[
         old: "$ kapacitor library list\n",
         new: "$ kapacitor library list | grep -E '^(burn_rate|disk_full_soon|error_ratio|silent_host|threshold|week_over_week) '\n",
     },
+    Change {
+        release: "bd428ea9",
+        old: "$ kapacitor library list\n",
+        new: "$ kapacitor library list | grep -Ev '^(cpu_usage|field_ratio|histogram_quantile|node_cpu|percentile) '\n",
+    },
     // A file without `default_urgency` gets a notice, on standard error.
     Change {
         release: "9233c7a7",
