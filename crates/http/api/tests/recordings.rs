@@ -75,3 +75,16 @@ async fn a_replay_shows_what_the_task_sends() {
     let list = server.get("/kapacitor/v1/replays?fields=status").await;
     assert!(list.text().find("\"q\"") < list.text().find("\"p\""), "the newest comes first");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_waits_for_a_recording_that_is_ending() {
+    let server = Fixture::start(0).await;
+    let task = json!({"id": "t", "script": "stream|from()", "dbrps": [{"db": "d", "rp": "r"}]});
+    assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+    let recording = json!({"id": "r", "task": "t", "stop": "2020-01-01T00:00:00Z"});
+    assert_eq!(server.post("/kapacitor/v1/recordings/stream", &recording.to_string()).await.status, 201);
+
+    let replay = json!({"task": "t", "recording": "r"});
+    let begun = server.post("/kapacitor/v1/replays", &replay.to_string()).await;
+    assert_eq!(begun.status, 201, "{}", begun.text());
+}
