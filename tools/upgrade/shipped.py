@@ -19,6 +19,7 @@ ARCHIVES = Path(__file__).resolve().parent / "shipped"
 PATTERNS = (
     "README.md",
     "docs/manual/*.md",
+    "docs/reference/nodes.md",
     "docs/examples/*",
     "crates/*offline/library/*",
     "deploy/*.tick",

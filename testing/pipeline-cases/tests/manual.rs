@@ -1,4 +1,4 @@
-//! The examples of `docs/manual/rules/nodes.md` do what the page says, and every node has one. `FARAD_WRITE_MANUAL=1`
+//! The examples of `docs/reference/nodes.md` do what the page says, and every node has one. `FARAD_WRITE_MANUAL=1`
 //! writes what they do into the page.
 
 use jiff::Timestamp;
@@ -7,7 +7,7 @@ use pipeline_cases::{Observation, Server};
 use serde_json::Value;
 use std::process::Command;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/manual/rules/nodes.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/nodes.md");
 
 /// The start of the server's clock, in seconds.
 const START: i64 = pipeline_cases::server::CLOCK / 1_000_000_000;
@@ -44,7 +44,7 @@ fn the_examples_of_the_releases_are_still_true() {
         }
 
         // The page's directory differs between releases.
-        let pattern = ["--wildcards", "*/manual/*nodes.md"];
+        let pattern = ["--wildcards", "docs/*nodes.md"];
         let tar = Command::new("tar").arg("-xOf").arg(&archive).args(pattern).output();
         let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
         assert!(page.contains("\n=> "), "{} has no examples of nodes", archive.display());

@@ -1,19 +1,17 @@
 //! The page of the manual that lists all kinds of handlers. It is made of their descriptions.
 
-mod settings;
-
 use crate::{HandlerKind, KINDS};
 use std::fmt::Write;
 
 const HEAD: &str = "# Handler reference
 
-A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](topic-handlers.md). Options
-that are left empty default to the configuration. [Delivery](delivery.md) explains retries and what happens when a receiver is down.
+A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](../manual/notify/topic-handlers.md). Options
+that are left empty default to the configuration. [Delivery](../manual/notify/delivery.md) explains retries and what happens when a receiver is down.
 
 ## Set up a handler
 
-Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](../operate/runtime-overrides.md)
-do the same without a restart, for [most services](../operate/runtime-overrides.md#supported-sections).
+Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](../manual/operate/runtime-overrides.md)
+do the same without a restart, for [most services](../manual/operate/runtime-overrides.md#supported-sections).
 
     [[slack]]
       enabled = true
@@ -53,14 +51,14 @@ While a service is disabled, tasks that use it still run, but their notification
 `global = true` sends the service the events of every alert that has no handler of that kind;
 with `state-changes-only = true` as well, all alerts of all tasks behave as with `.stateChangesOnly()`.
 
-A topic handler with the option `repeat-interval` sends [reminders](topic-handlers.md#reminders). With `catch-up: true`, it gets
-[the alerts that are already firing](topic-handlers.md#catch-up-on-firing-alerts).
+A topic handler with the option `repeat-interval` sends [reminders](../manual/notify/topic-handlers.md#reminders). With `catch-up: true`, it gets
+[the alerts that are already firing](../manual/notify/topic-handlers.md#catch-up-on-firing-alerts).
 
-Options that are [templates](../../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
+Options that are [templates](templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
 
 ## Links and charts
 
-Notifications can link to the alert's page in the [console](../on-call/web-console.md), and carry its chart. Both are off by default, because they
+Notifications can link to the alert's page in the [console](../manual/on-call/web-console.md), and carry its chart. Both are off by default, because they
 change what receivers get. Use the same settings on all members.
 
     [farad]
@@ -83,7 +81,7 @@ A service test, and a link that would exceed 512 bytes, lead to the list of all 
 | `bigpanda`, `opsgenie`, `opsgenie2`, `sensu`, `servicenow`, `victorops`, `zenoss` | The custom field `alert_url` |
 
 Other handlers get no link, so the event JSON of `post`, `tcp`, `exec`, `log` and `kafka` stays the same. A receiver can build the
-link from the event's `id`, since `topic` is optional. For the routing tree, see [its templates](routing-tree.md#receivers).
+link from the event's `id`, since `topic` is optional. For the routing tree, see [its templates](../manual/notify/routing-tree.md#receivers).
 
 `chart-handlers` may list `discord`, `ntfy`, `pushover`, `smtp`, `telegram` and `webex`. They upload the chart as a PNG with the
 message, so the service needs no access to Farad. Slack's and Teams' webhooks accept no uploads. A notification is sent without its
@@ -122,5 +120,9 @@ fn section(page: &mut String, kind: &HandlerKind) -> std::fmt::Result {
         let properties: Vec<String> = option.properties.iter().map(|name| format!("`.{name}()`")).collect();
         writeln!(page, "| `{}` | {} | {} |", option.name, properties.join(" "), option.about)?;
     }
-    settings::write(page, kind.section)
+
+    if !kind.section.is_empty() {
+        writeln!(page, "\nSettings: [`{0}`](configuration.md#{0}).", kind.section)?;
+    }
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-const PAGE: &str = include_str!("../../../../docs/manual/rules/nodes.md");
+const PAGE: &str = include_str!("../../../../docs/reference/nodes.md");
 
 /// Something that can be called, as the page describes it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -139,7 +139,7 @@ mod tests {
             }
         }
 
-        assert!(wrong.is_empty(), "docs/manual/rules/nodes.md:\n{}", wrong.join("\n"));
+        assert!(wrong.is_empty(), "docs/reference/nodes.md:\n{}", wrong.join("\n"));
         assert!(property("window", "quiet").is_some());
     }
 

@@ -89,7 +89,8 @@ const SERVER_ONLY: [&str; 6] = [
 fn the_manual_has_no_warnings() {
     let mut wrong = String::new();
     // The page about warnings has one on purpose.
-    let pages = |name: &str| name.starts_with("docs/manual") && !name.contains("vet.md");
+    let is_for_users = |name: &str| name.starts_with("docs/manual") || name.starts_with("docs/reference");
+    let pages = |name: &str| is_for_users(name) && !name.contains("vet.md");
     for (name, script) in SCRIPTS.iter().filter(|(name, _)| pages(name)) {
         for found in ide::diagnostics(script) {
             if found.severity == ide::Severity::Warning {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 pub(super) static KIND: HandlerKind = HandlerKind {
     name: "alertmanager",
     config: "alertmanager.HandlerConfig",
-    about: "Sends alerts to an Alertmanager, with the [labels](routing-tree.md#alerts-of-tasks) that they have in a routing tree. \
+    about: "Sends alerts to an Alertmanager, with the [labels](../manual/notify/routing-tree.md#alerts-of-tasks) that they have in a routing tree. \
             Alertmanager forgets alerts when it restarts, so use `repeat-interval`. For a cluster, add a handler for each member.",
     method: Some(Method { name: "alertmanager", go: "AlertmanagerHandler", ..Method::PLAIN }),
     options: &[text("url", &["URL"], "Base URL of the Alertmanager.").hidden_by(hide_in_url)],

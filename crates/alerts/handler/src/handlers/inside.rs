@@ -63,7 +63,7 @@ pub(super) static ESCALATE: HandlerKind = HandlerKind {
 pub(super) static ROUTE: HandlerKind = HandlerKind {
     name: alert_types::ROUTE,
     config: "alert.RouteHandlerConfig",
-    about: "Gives the topic's alerts to the [routing tree](routing-tree.md).",
+    about: "Gives the topic's alerts to the [routing tree](../manual/notify/routing-tree.md).",
     method: None,
     options: &[],
     section: "",
