@@ -27,7 +27,7 @@ BINARIES = current_binaries()
 SUBNET = "127.48.0"
 ALERTMANAGER = f"{SUBNET}.2:19093"
 EXTERNAL_URL = "http://pager.example"
-MANUAL = ROOT / "docs/manual/notify/routing-tree-receivers.md"
+MANUAL = ROOT / "docs/reference/prometheus-and-alertmanager.md"
 
 # Patterns of `INTEGRATION FIELD`, each with the row of the manual's table that gives its reason.
 KNOWN = {
