@@ -4,6 +4,6 @@ tests:
   - name: a full disk notifies once, after the pending period
     input: disk,host=db1 used_percent=80,95x40,80
     expect:
-      deliveries:
-        - {time: 5m10s, to: slack, level: CRITICAL, id: db1}
-        - {time: 7m, to: slack, level: OK, id: db1}
+      events:
+        - {time: 5m10s, level: CRITICAL, id: db1}
+        - {time: 7m, level: OK, id: db1}

@@ -1,19 +1,19 @@
-# The rule from the first tutorial.
-script: ../manual/start/first-alert.md#disk.tick
+# The rule from the second tutorial.
+script: ../manual/start/first-alert.md#queue.tick
 
 tests:
-  - name: a filling disk notifies Slack at each level
-    input: disk,host=db1,path=/ used_percent=75+5x4 41 every 1m
-    expect:
-      deliveries:
-        - {time: 2m, to: slack, message: 'db1:/ is WARNING: 85 % full'}
-        - {time: 4m, to: slack, message: 'db1:/ is CRITICAL: 95 % full'}
-        - {time: 5m, to: slack, message: 'db1:/ is OK: 41 % full'}
-
-  - name: each disk is tracked separately
-    input:
-      - disk,host=db1,path=/ used_percent=95 1s
-      - disk,host=db1,path=/data used_percent=10 2s
+  - name: a growing queue reaches each level after a minute
+    input: queue,host=app1,name=mail waiting=100x1 101x1 1000x1 1001x1 12 every 1m
     expect:
       events:
-        - {level: CRITICAL, id: 'db1:/'}
+        - {time: 3m, level: WARNING, message: 101 jobs are waiting in mail on app1}
+        - {time: 7m, level: CRITICAL, message: 1001 jobs are waiting in mail on app1}
+        - {time: 8m, level: OK}
+
+  - name: each queue is tracked separately
+    input:
+      - queue,host=app1,name=mail waiting=5000x6
+      - queue,host=app1,name=print waiting=10x6
+    expect:
+      events:
+        - {level: CRITICAL, id: 'queue:host=app1,name=mail'}

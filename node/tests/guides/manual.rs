@@ -6,6 +6,7 @@
 //! | `LANGUAGE NAME` | is saved as the file `NAME`, or added to it: `+NAME` |
 //!
 //! Other blocks are only read. If a page does not start a server, there is one, with the page's `kapacitor.conf`.
+//! A page that says "This tutorial continues" with a link runs after the linked page, in the same shell.
 
 use super::receiver;
 use super::script::{Block, blocks_of, fits};
@@ -21,7 +22,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-/// One test for each page with commands, and the list of them.
+/// One test for each page with commands, or for the last page of a sequence, and the list of them.
 macro_rules! pages {
     ($($name:ident: $page:literal)*) => {
         $(#[test]
@@ -31,7 +32,8 @@ macro_rules! pages {
 
         #[test]
         fn every_page_with_commands_is_followed() {
-            let listed: BTreeSet<String> = [$(String::from($page)),*].into();
+            let pages = [$($page),*].into_iter().flat_map(|name| sequence_up_to(&path_of(name)));
+            let listed: BTreeSet<String> = pages.map(|page| name_of(&page)).collect();
             assert_eq!(with_commands(), listed);
         }
     };
@@ -39,8 +41,6 @@ macro_rules! pages {
 
 pages! {
     backup: "operate/backup-and-restore"
-    first_alert: "start/first-alert"
-    fleet: "start/monitor-a-fleet"
     flux: "rules/flux-tasks"
     guarantees: "operate/guarantees"
     library: "rules/library"
@@ -48,11 +48,13 @@ pages! {
     on_call: "on-call/manage-alerts"
     recipes: "notify/email-slack-teams-pagerduty"
     routing_tree: "notify/routing-tree"
+    rule_recipes: "rules/recipes"
     rule_tests: "rules/rule-tests"
     sizing: "operate/sizing"
     task_templates: "rules/task-templates"
     tickscript: "rules/tickscript"
     threshold_tables: "rules/threshold-tables"
+    tutorials: "start/try-a-cluster"
     vet: "rules/vet"
     why_no_alert: "on-call/why-an-alert-did-not-fire"
 }
@@ -73,13 +75,39 @@ pub fn pages_in(directory: &Path) -> Vec<PathBuf> {
     pages
 }
 
-/// The paths of the pages within the manual, without their extension, and their contents.
+/// The path of a page within the manual, without its extension.
+fn name_of(page: &Path) -> String {
+    page.strip_prefix(MANUAL_DIR).expect("a page of the manual").with_extension("").display().to_string()
+}
+
+fn path_of(name: &str) -> PathBuf {
+    Path::new(MANUAL_DIR).join(format!("{name}.md"))
+}
+
+/// The contents of all pages, by name.
 fn manual() -> BTreeMap<String, String> {
-    let page = |path: PathBuf| {
-        let name = path.strip_prefix(MANUAL_DIR).expect("a page of the manual").with_extension("");
-        (name.display().to_string(), std::fs::read_to_string(&path).expect("a text"))
-    };
+    let page = |path: PathBuf| (name_of(&path), std::fs::read_to_string(&path).expect("a text"));
     pages_in(Path::new(MANUAL_DIR)).into_iter().map(page).collect()
+}
+
+/// The pages that `page` continues, from the first one on, and then `page` itself.
+fn sequence_up_to(page: &Path) -> Vec<PathBuf> {
+    static CONTINUES: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"This tutorial continues \[[^\]]+\]\(([\w-]+\.md)\)").expect("a valid pattern")
+    });
+
+    let text = std::fs::read_to_string(page).expect("a page");
+    let mut pages = match CONTINUES.captures(&text) {
+        Some(link) => sequence_up_to(&page.with_file_name(&link[1])),
+        None => Vec::new(),
+    };
+    pages.push(page.to_owned());
+    pages
+}
+
+/// The blocks of a page, after those of the pages that it continues.
+pub fn blocks_up_to(page: &Path) -> Vec<Block> {
+    sequence_up_to(page).iter().flat_map(|page| blocks_of(page)).collect()
 }
 
 /// Whether a new task is warned of missing points depends on what has arrived by then, such as the first scrape.
@@ -114,8 +142,37 @@ fn cross_references_are_links() {
     assert!(wrong.is_empty(), "make these links: {wrong:#?}");
 }
 
+/// Hosts whose memory is full. `db1` stops reporting and `web1` cannot be scraped, while `web2` is up.
+const SILENT_HOSTS: &str = r#"$ kapacitor library install -yes telegraf > /dev/null 2>&1
+$ kapacitor library install -yes node-exporter > /dev/null 2>&1
+$ echo '{template-id: silent_host, vars: {period: {type: duration, value: 1s}}}' > silent.yaml
+$ kapacitor define telegraf-silent -file silent.yaml > /dev/null 2>&1
+$ report() {
+>     for age in $(seq 360 -10 0); do for line in "${@:2}"; do echo "$line $(($(date +%s) - age))"; done; done |
+>         curl "localhost:9092/write?db=$1&rp=autogen&precision=s" --data-binary @-
+> }
+$ report telegraf 'mem,host=db1 available_percent=1' 'system,host=db1 load5=0,n_cpus=1i'
+$ report prometheus 'up,instance=web1 value=0' 'up,instance=web2 value=1' \
+>     node_memory_MemAvailable_bytes,instance=web{1,2}' value=1' node_memory_MemTotal_bytes,instance=web{1,2}' value=100'
+$ kapacitor alerts 'task=~.+-memory' | awk 'NR > 1 { print $1, $2, /inhibited/ ? "inhibited" : "sent" }' | sort
+node-memory instance=web1 inhibited
+node-memory instance=web2 sent
+telegraf-memory host=db1 inhibited
+"#;
+
+#[test]
+fn the_recommended_routing_file_inhibits_the_alerts_of_silent_hosts() {
+    let mut blocks = blocks_up_to(&path_of("rules/recipes"));
+    blocks.push(Block {
+        words: vec!["console".into()],
+        text: SILENT_HOSTS.into(),
+        place: "SILENT_HOSTS".into(),
+    });
+    follow_blocks(&blocks);
+}
+
 fn follow(name: &str) {
-    follow_blocks(&blocks_of(&Path::new(MANUAL_DIR).join(format!("{name}.md"))));
+    follow_blocks(&blocks_up_to(&path_of(name)));
 }
 
 pub fn follow_blocks(blocks: &[Block]) {

@@ -1,9 +1,13 @@
-//! Follows the migration guide, with a real InfluxDB. A second Farad stands in for Kapacitor, except for its database file.
+//! Follows the migration guides, with a real InfluxDB, Prometheus and Alertmanager. A second Farad stands in for Kapacitor,
+//! except for its database file.
 
 use super::manual::{MANUAL_DIR, Reader, timeless};
-use super::script::fits;
-use crate::support::{Server, Site, until};
+use super::script::{blocks_of, fits};
+use crate::support::{Server, Site, free_port, start, until};
 use serde_json::{Map, Value, json};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use test_support::http::{self, Response};
 use test_support::influxd::Influxd;
 use test_support::kapacitor_db::{Item, Task, database, task, value, versioned};
@@ -20,9 +24,8 @@ struct Guide {
 }
 
 impl Guide {
-    fn open() -> Guide {
-        let page =
-            std::fs::read_to_string(format!("{MANUAL_DIR}/start/migrate-from-kapacitor.md")).expect("a page");
+    fn open(name: &str) -> Guide {
+        let page = std::fs::read_to_string(format!("{MANUAL_DIR}/start/{name}.md")).expect("a page");
         let step = |rest: &str| {
             let lines = rest
                 .lines()
@@ -46,9 +49,9 @@ impl Guide {
 
         let (mut printed, succeeded) = self.reader.run(&self.put_here(&command));
         let mut expected = self.put_here(&expected);
-        if let Some(start) = expected.strip_suffix("\n…") {
-            printed = printed.lines().take(start.lines().count()).collect::<Vec<_>>().join("\n");
-            expected = start.to_owned();
+        if let Some(first_lines) = expected.strip_suffix("\n…") {
+            printed = printed.lines().take(first_lines.lines().count()).collect::<Vec<_>>().join("\n");
+            expected = first_lines.to_owned();
         }
 
         let is_right = fits(&timeless(&expected), &timeless(&printed)) && succeeded == succeeds;
@@ -151,7 +154,7 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     let backup = kapacitor_db(&receiver.url(), &["disk/db01"]);
     let backups = http::Server::start(move |_| Response::new(200, &[], backup.clone()));
 
-    let mut guide = Guide::open();
+    let mut guide = Guide::open("migrate-from-kapacitor");
     let url = |site: &Site| format!("http://127.0.0.1:{}", site.port());
     guide.here = vec![
         ("http://old:9092 backup", format!("{} backup", backups.url())),
@@ -212,4 +215,107 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     old_site.kapacitor(&["delete", "topic-handlers", "disks", "chat"]);
     guide.mentioned("kapacitor -url http://old:9092 apply -f DIR");
     assert!(old_site.kapacitor(&["list", "topic-handlers"]).contains("chat"));
+}
+
+const PROMETHEUS_RULES: &str = "
+groups:
+  - name: hosts
+    interval: 500ms
+    rules:
+      - {alert: DiskFull, expr: disk_used > 90}
+      - {alert: HostDown, expr: up == 0}
+";
+
+/// Prometheus' configuration, with the external label of the guide.
+fn prometheus_yml(rules: &str, target: &str, alertmanager: &str) -> String {
+    let configuration = json!({
+        "global": {"scrape_interval": "2s", "external_labels": {"cluster": "eu1"}},
+        "rule_files": [rules],
+        "scrape_configs": [{"job_name": "node", "static_configs": [{"targets": [target]}]}],
+        "alerting": {"alertmanagers": [{"static_configs": [{"targets": [alertmanager]}]}]},
+    });
+    configuration.to_string()
+}
+
+#[test]
+fn the_switch_from_prometheus_repeats_no_page() {
+    let disk_used = Arc::new(AtomicU32::new(95));
+    let scraped = disk_used.clone();
+    let exporter = http::Server::start(move |_| {
+        let sample = format!("disk_used {}\n", scraped.load(Relaxed));
+        Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], sample)
+    });
+    let pager = http::Server::start(|_| Response::status(200));
+    let pages =
+        || -> Vec<Value> { pager.requests().iter().map(|page| page.json()["status"].clone()).collect() };
+
+    let old_site = Site::new();
+    let rules = old_site.save("node.yml", PROMETHEUS_RULES);
+    let tree = json!({
+        "route": {"receiver": "pager", "group_wait": "0s", "group_interval": "1s"},
+        "receivers": [{"name": "pager", "webhook_configs": [{"url": pager.url()}]}],
+    });
+    let tree = old_site.save("alertmanager.yml", &tree.to_string());
+
+    let alertmanager_address = format!("127.0.0.1:{}", free_port());
+    let arguments = [
+        format!("--config.file={tree}"),
+        format!("--storage.path={}", old_site.path("alertmanager").display()),
+        format!("--web.listen-address={alertmanager_address}"),
+        "--cluster.listen-address=".to_owned(),
+    ];
+    let Some(alertmanager) = start("prometheus-alertmanager", "prometheus-alertmanager", &arguments) else {
+        return;
+    };
+
+    let prometheus_address = format!("127.0.0.1:{}", free_port());
+    let configuration = prometheus_yml(&rules, &exporter.address().to_string(), &alertmanager_address);
+    let arguments = [
+        format!("--config.file={}", old_site.save("prometheus.yml", &configuration)),
+        format!("--storage.tsdb.path={}", old_site.path("tsdb").display()),
+        format!("--web.listen-address={prometheus_address}"),
+        "--web.enable-remote-write-receiver".to_owned(),
+    ];
+    let Some(_prometheus) = start("prometheus", "prometheus", &arguments) else { return };
+
+    let new_site = Site::new();
+    let new_address = format!("127.0.0.1:{}", new_site.port());
+    let mut guide = Guide::open("switch-from-prometheus");
+    guide.here = vec![
+        ("prometheus:9090", prometheus_address),
+        ("alertmanager:9093", alertmanager_address),
+        ("localhost:9092", new_address.clone()),
+        ("/etc/alertmanager/alertmanager.yml", tree),
+        ("/etc/prometheus/rules/*.yml", rules),
+        ("-for 24h", "-for 2s -every 200ms 2> /dev/null".to_owned()),
+        ("import silences.json", "import silences.json > /dev/null 2>&1".to_owned()),
+    ];
+    guide.reader.run(&format!("KAPACITOR_URL=http://{new_address}"));
+
+    let blocks = blocks_of(&Path::new(MANUAL_DIR).join("start/switch-from-prometheus.md"));
+    new_site.configure(&(guide.put_here(&blocks[0].text) + "[[influxdb]]\nenabled = false\n"));
+    let new = new_site.start();
+
+    until("Alertmanager's page", || pages() == ["firing"]);
+    let add_silence =
+        "amtool --alertmanager.url=http://alertmanager:9093 silence add -a ann -c patching host=db2";
+    let (printed, succeeded) = guide.reader.run(&guide.put_here(add_silence));
+    assert!(succeeded, "{printed}");
+
+    guide.step("routes apply", true);
+    guide.step("rules apply", true);
+    guide.step("silence query", true);
+    guide.step("silence import", true);
+    assert!(new.request("GET", "/api/v2/silences", "").body.contains("patching"));
+
+    until("Farad's alert", || firing(&new) == 1);
+    guide.step("compare", false);
+    guide.mentioned("kapacitor rules list");
+    guide.step("trial end", true);
+    assert_eq!(guide.steps.next(), None);
+    drop(alertmanager);
+
+    disk_used.store(50, Relaxed);
+    until("the recovery", || pages().len() > 1);
+    assert_eq!(pages(), ["firing", "resolved"]);
 }
