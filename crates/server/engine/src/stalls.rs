@@ -1,5 +1,5 @@
-//! Detects stalls of this process, such as a pause. The clients of the writes that waited meanwhile have retried on other
-//! members, so applying those writes would bring back old values.
+//! Detects stalls of this member: a pause of the process, or a long wait until it can accept writes again. The clients of the
+//! writes that waited meanwhile have retried on other members, so applying those writes would bring back old values.
 
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
@@ -31,6 +31,7 @@ pub(crate) struct Stalls(Mutex<State>);
 struct State {
     last_progress: Option<Instant>,
     last_stall_end: Option<Instant>,
+    first_ready: Option<Instant>,
 }
 
 impl Stalls {
@@ -44,6 +45,15 @@ impl Stalls {
 
         state.last_progress = Some(now.max(last_progress));
         state.last_stall_end
+    }
+
+    /// Records a wait until the cluster accepts writes through this member. The wait at its start is no stall.
+    pub fn note_ready(&self, waiting_since: Instant, now: Instant) {
+        let mut state = self.0.lock();
+        let was_ready = *state.first_ready.get_or_insert(now) <= waiting_since;
+        if was_ready && now.saturating_duration_since(waiting_since) >= STALL_MIN {
+            state.last_stall_end = Some(now);
+        }
     }
 
     /// Whether a request has waited during a stall for so long that its client may have timed out.
@@ -85,6 +95,30 @@ mod tests {
             let arrival =
                 Arrival { earliest: at(earliest), received: at(received), read: at(read), is_closed: false };
             assert_eq!(stalls.has_delayed(arrival, at(now)), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_long_wait_for_the_cluster_is_a_stall_except_at_the_start() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let stalls = Stalls::default();
+
+        for (what, arrived, ready, expected) in [
+            ("the start", 0, 8, false),
+            ("another write at the start", 1, 8, false),
+            ("an election", 10, 12, false),
+            ("a backfill", 14, 24, true),
+            ("the end of the backfill", 23, 24, false),
+        ] {
+            for second in arrived..=ready {
+                stalls.note_progress(at(second));
+            }
+            stalls.note_ready(at(arrived), at(ready));
+
+            let sent = at(arrived);
+            let arrival = Arrival { earliest: sent, received: sent, read: sent, is_closed: false };
+            assert_eq!(stalls.has_delayed(arrival, at(ready)), expected, "{what}");
         }
     }
 }

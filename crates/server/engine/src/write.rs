@@ -90,10 +90,15 @@ impl Engine {
     pub async fn ready(&self) -> Result<(), WriteError> {
         let limit = self.host.options.write_timeout.min(READY_TIMEOUT_MAX);
         let mut isolated = self.isolated.subscribe();
+        let begun = std::time::Instant::now();
         tokio::select! {
-            ready = self.membership.ready(limit) => ready.map_err(|why| WriteError::NotReady(why.into())),
-            Ok(_) = isolated.wait_for(Option::is_some) => Ok(()),
+            ready = self.membership.ready(limit) => ready.map_err(|why| WriteError::NotReady(why.into()))?,
+            // This member may be the last one, so it keeps the writes that have waited.
+            Ok(_) = isolated.wait_for(Option::is_some) => return Ok(()),
         }
+
+        self.stalls.note_ready(begun, std::time::Instant::now());
+        Ok(())
     }
 }
 
