@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 
 const ALERT: &str = "|alert().crit(lambda: \"used\" > 90.0).for(5m).topic('paged')";
 
+const WINDOW: &str = "|window().period(10s).every(10s).align()";
+
 /// Each script after `stream|from()`, with a part of its only warning. It is empty for rules that work.
 const RULES: &[(&str, &str)] = &[
     (".measurement('disk').groupBy('host', 'path')ALERT", ""),
@@ -45,6 +47,14 @@ const RULES: &[(&str, &str)] = &[
         "set .tolerance()",
     ),
     (".measurement('uneven')|shift(1h)|join(stream|from().measurement('uneven')).as('a', 'b')|log()", ""),
+    (
+        ".measurement('uneven')|shift(1ms)WINDOW|join(stream|from().measurement('uneven')WINDOW).as('a', 'b')|log()",
+        "set .tolerance()",
+    ),
+    (
+        ".measurement('uneven')|shift(10s)WINDOW|join(stream|from().measurement('uneven')WINDOW).as('a', 'b')|log()",
+        "",
+    ),
 ];
 
 fn post(server: &Server, path: &str, body: &Value) {
@@ -69,7 +79,8 @@ fn only_rules_that_cannot_work_have_a_warning() {
     );
 
     for (number, (script, _)) in RULES.iter().enumerate() {
-        let script = format!("dbrp \"db\".\"rp\"\nstream|from(){}", script.replace("ALERT", ALERT));
+        let script = script.replace("ALERT", ALERT).replace("WINDOW", WINDOW);
+        let script = format!("dbrp \"db\".\"rp\"\nstream|from(){script}");
         post(&server, "tasks", &json!({"id": format!("t{number}"), "script": script, "status": "enabled"}));
     }
 

@@ -300,7 +300,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
 fn edits_during_the_trial_are_reported_and_can_be_imported() {
     let site = Site::new();
     site.configure("[fluxtask]\nenabled = true\ntask-run-influxdb = 'none'\n");
-    let _server = site.start_with(&["-trial"]);
+    let server = site.start_with(&["-trial"]);
     let database = site.path("kapacitor.db");
     std::fs::write(&database, test_support::kapacitor_db::example(true, 100, "/dev/null")).expect("written");
     let database = database.to_str().expect("a text");
@@ -315,11 +315,14 @@ fn edits_during_the_trial_are_reported_and_can_be_imported() {
     ]);
     site.kapacitor(&["enable", "named"]);
     site.kapacitor(&["delete", "topic-handlers", "cpu", "log"]);
+    let password = json!({"set": {"password": "rotated"}}).to_string();
+    assert_eq!(server.request("POST", "/kapacitor/v1/config/smtp/", &password).status, 204);
     let (code, out) = kapacitorctl(&site, &["trial", "end", "-strict", database]);
     for line in [
         "task plain differs",
         "task named is enabled on only one",
         "handler cpu/log exists only on Kapacitor",
+        "setting smtp differs",
     ] {
         assert!(code == 1 && out.contains(line), "{line}: {out}");
     }
@@ -328,6 +331,24 @@ fn edits_during_the_trial_are_reported_and_can_be_imported() {
     assert_eq!(kapacitorctl(&site, &["import", "-update", database]).1.matches(" updated").count(), 2);
     let (code, out) = kapacitorctl(&site, &["trial", "end", "-strict", database]);
     assert!(code == 0 && !out.contains("differ"), "{out}");
+}
+
+#[test]
+fn an_update_that_the_load_directory_would_undo_has_a_warning() {
+    let site = Site::new();
+    std::fs::create_dir_all(site.path("load/tasks")).expect("a directory");
+    site.save("load/tasks/plain.tick", "dbrp \"db\".\"rp\"\nstream|from().measurement('other')");
+    site.configure(&format!("[load]\nenabled = true\ndir = {:?}\n", site.path("load")));
+    let _server = site.start_with(&["-trial"]);
+    let database = site.path("kapacitor.db");
+    std::fs::write(&database, test_support::kapacitor_db::example(true, 100, "/dev/null")).expect("written");
+
+    let (_, out) = kapacitorctl(&site, &["import", "-update", database.to_str().expect("a text")]);
+    let warned: Vec<&str> = out.lines().filter(|line| line.contains("in the load directory too")).collect();
+    assert!(
+        matches!(warned[..], [line] if line.contains("updated") && line.contains("tasks/plain.tick")),
+        "{out}"
+    );
 }
 
 #[test]

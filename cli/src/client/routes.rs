@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use api_types::{
     AcknowledgedAlerts, Acknowledgement, Alerts, Event, Events, Explanation, Handler, Handlers, History,
-    LogLevel, NewRoutingTree, NewUser, Recording, Refusals, Reloaded, Replay, Resolution, ServiceTest,
-    ServiceTests, Silence, Silences, TableRows, Task, Template, TestResult, Topic, Topics, UserChange,
+    LoadedFile, LoadedFiles, LogLevel, NewRoutingTree, NewUser, Recording, Refusals, Reloaded, Replay,
+    Resolution, ServiceTest, ServiceTests, Silence, Silences, TableRows, Task, Template, TestResult, Topic,
+    Topics, UserChange,
 };
 use reqwest::blocking::Response;
 use reqwest::{Method, StatusCode};
@@ -121,6 +122,14 @@ impl Client {
                 ..
             }) => Ok(Refusals::default()),
             Err(error) => Err(error),
+        }
+    }
+
+    /// The definitions that come from the server's load directory. Older servers and Kapacitor return none.
+    pub fn loaded_files(&self) -> Result<Vec<LoadedFile>, ClientError> {
+        match self.get::<LoadedFiles>(&format!("{BASE}/load"), &[]) {
+            Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(Vec::new()),
+            loaded => Ok(loaded?.files),
         }
     }
 

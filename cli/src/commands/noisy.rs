@@ -19,7 +19,7 @@ pub(super) const NOISY: Command = Command {
 		$ kapacitor noisy -last 1d
 		$ kapacitor noisy -by flapping task=telegraf-cpu
 
-	Notified  Level changes that were sent to a receiver or passed to the routing tree, without reminders.
+	Notified  The notifications that receivers got, including reminders.
 	Fired     How often an alert began to fire.
 	Flapping  Firings that began within 30 minutes of a recovery.
 	Brief     The share of firings that ended within 10 minutes, unacknowledged.

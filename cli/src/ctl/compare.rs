@@ -6,7 +6,7 @@ mod report;
 mod rules;
 mod tally;
 
-use super::drift::{self, Definitions};
+use super::drift::{self, Stored};
 use super::predecessor;
 use super::session::{Failure, Session};
 use super::{Arguments, Command, duration};
@@ -123,7 +123,7 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
 
     // They are read last, because an edit during the comparison counts too.
     let differences = match old_server {
-        OldServer::Kapacitor => drift::differences(&session.client, Definitions::new(), &[old]),
+        OldServer::Kapacitor => drift::differences(&session.client, Stored::default(), &[old]),
         OldServer::Prometheus => Ok(Vec::new()),
     };
     if let Err(why) = &differences {

@@ -1,4 +1,4 @@
-//! Finds the definitions that differ between a Kapacitor and this cluster, because one of them was edited during a trial.
+//! Finds the definitions and settings that differ between a Kapacitor and this cluster, because one of them was edited during a trial.
 
 use crate::client::{Client, ClientError};
 use crate::commands::apply::change;
@@ -6,8 +6,10 @@ use crate::definition::{Definition, server};
 use crate::printable::{Lines, escape};
 use crate::session::Failure;
 use config::load_dir::Kind;
-use kapacitor_db::objects::Object;
+use kapacitor_db::bolt::Bolt;
+use kapacitor_db::objects::{self, Object};
 use reqwest::StatusCode;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +17,39 @@ use std::fmt;
 /// All that Kapacitor can define.
 const PATTERNS: [&str; 4] = ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux"];
 
-pub type Definitions = BTreeMap<(Kind, String), Definition>;
+type Definitions = BTreeMap<(Kind, String), Definition>;
+
+/// An override of Kapacitor's configuration.
+#[derive(Serialize)]
+pub struct Setting {
+    /// `SECTION` or `SECTION/ELEMENT`.
+    pub id: String,
+    pub options: Value,
+}
+
+impl Setting {
+    /// `request` adds the element, or sets its options.
+    pub fn new(id: String, request: &Value) -> Setting {
+        let options = request.get("add").unwrap_or(&request["set"]).clone();
+        Setting { id, options }
+    }
+}
+
+/// What the databases of Kapacitors define.
+#[derive(Default)]
+pub struct Stored {
+    definitions: Definitions,
+    settings: Vec<Setting>,
+}
+
+impl Stored {
+    pub fn add(&mut self, object: &Object) {
+        self.definitions.extend(of_object(object).map(|found| ((found.kind, found.id.clone()), found)));
+        if let Object::Setting { id, request, .. } = object {
+            self.settings.push(Setting::new(id.clone(), request));
+        }
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
@@ -27,7 +61,7 @@ pub enum Drift {
 }
 
 pub struct Difference {
-    kind: Kind,
+    kind: &'static str,
     id: String,
     drift: Drift,
 }
@@ -40,7 +74,7 @@ impl Difference {
             Drift::OnlyOld => "only-kapacitor",
             Drift::OnlyNew => "only-farad",
         };
-        json!({"type": change::name(self.kind), "id": self.id, "kind": drift})
+        json!({"type": self.kind, "id": self.id, "kind": drift})
     }
 }
 
@@ -52,7 +86,7 @@ impl fmt::Display for Difference {
             Drift::OnlyOld => "exists only on Kapacitor",
             Drift::OnlyNew => "exists only on Farad",
         };
-        write!(f, "{} {} {drift}", change::name(self.kind), escape(&self.id, Lines::One))
+        write!(f, "{} {} {drift}", self.kind, escape(&self.id, Lines::One))
     }
 }
 
@@ -101,11 +135,7 @@ pub fn find(client: &Client, kind: Kind, id: &str) -> Result<Option<Definition>,
 }
 
 /// Compares the cluster's definitions with those from Kapacitor's databases and from running Kapacitors.
-pub fn differences(
-    client: &Client,
-    stored: Definitions,
-    running: &[Client],
-) -> Result<Vec<Difference>, String> {
+pub fn differences(client: &Client, stored: Stored, running: &[Client]) -> Result<Vec<Difference>, String> {
     compare(client, stored, running).map_err(|failure| match failure {
         Failure::Failed(why) | Failure::UnknownRoute(why) => {
             format!("The definitions cannot be compared: {why}")
@@ -114,9 +144,11 @@ pub fn differences(
     })
 }
 
-fn compare(client: &Client, mut old: Definitions, running: &[Client]) -> Result<Vec<Difference>, Failure> {
+fn compare(client: &Client, stored: Stored, running: &[Client]) -> Result<Vec<Difference>, Failure> {
+    let Stored { definitions: mut old, mut settings } = stored;
     for kapacitor in running {
         old.extend(of_server(kapacitor)?);
+        settings.extend(settings_of_server(kapacitor)?);
     }
 
     let mut new = of_server(client)?;
@@ -126,11 +158,42 @@ fn compare(client: &Client, mut old: Definitions, running: &[Client]) -> Result<
             Some(ours) => between(client, &mut theirs, &ours)?,
             None => Some(Drift::OnlyOld),
         };
-        found.extend(drift.map(|drift| Difference { kind: key.0, id: key.1, drift }));
+        found.extend(drift.map(|drift| Difference { kind: change::name(key.0), id: key.1, drift }));
     }
 
-    found.extend(new.into_keys().map(|(kind, id)| Difference { kind, id, drift: Drift::OnlyNew }));
+    for (kind, id) in new.into_keys() {
+        found.push(Difference { kind: change::name(kind), id, drift: Drift::OnlyNew });
+    }
+    for id in changed_settings(client, &settings)? {
+        found.push(Difference { kind: "setting", id, drift: Drift::Content });
+    }
     Ok(found)
+}
+
+/// The overrides of a running Kapacitor. Its API hides their secrets and mixes them with its file, so they are read from a backup.
+fn settings_of_server(kapacitor: &Client) -> Result<Vec<Setting>, Failure> {
+    let failed =
+        |error: &dyn fmt::Display| Failure::Failed(format!("cannot read Kapacitor's backup: {error}"));
+    let mut file = tempfile::NamedTempFile::new().map_err(|error| failed(&error))?;
+    kapacitor.backup()?.copy_to(&mut file).map_err(|error| failed(&error))?;
+
+    // The old server may be a Farad, whose backup is no such database.
+    let Ok(bolt) = Bolt::open(file.path()) else { return Ok(Vec::new()) };
+    let mut stored = Stored::default();
+    let read = objects::each::<kapacitor_db::Error>(&bolt, &mut |object| {
+        stored.add(&object);
+        Ok(())
+    });
+    read.map_err(|error| failed(&error))?;
+    Ok(stored.settings)
+}
+
+/// The IDs of the settings that are not in effect on the cluster. It hides its secrets, so only it can compare them.
+pub fn changed_settings(client: &Client, settings: &[Setting]) -> Result<Vec<String>, ClientError> {
+    if settings.is_empty() {
+        return Ok(Vec::new());
+    }
+    Ok(client.check(&json!({ "settings": settings }))?.changed_settings)
 }
 
 /// `None` if Kapacitor's definition and the cluster's are the same.

@@ -1,6 +1,6 @@
 //! `kapacitorctl import`: imports the contents of a Kapacitor database.
 
-use super::drift::{self, Drift};
+use super::drift::{self, Drift, Setting};
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
 use super::{Arguments, Command};
@@ -62,6 +62,7 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         Ok(())
     });
 
+    warn_of_loaded_files(&session.client, &mut done);
     report(session, &done)?;
     imported.map_err(|error| match error {
         ImportError::Database(error) => failed(error),
@@ -74,6 +75,23 @@ fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
             "the server rejected {}: fix the errors above and import again",
             count(refused, "object")
         ))),
+    }
+}
+
+/// Adds a warning to each update that the server's load directory would undo.
+fn warn_of_loaded_files(client: &Client, done: &mut [(&str, String, Outcome)]) {
+    if !done.iter().any(|(.., outcome)| matches!(outcome, Outcome::Updated(_))) {
+        return;
+    }
+
+    // The updates are made, so they must be reported even if this request fails.
+    let files = client.loaded_files().unwrap_or_default();
+    for (kind, id, outcome) in done {
+        let Outcome::Updated(warnings) = outcome else { continue };
+        if let Some(loaded) = files.iter().find(|loaded| loaded.kind == *kind && loaded.id == *id) {
+            let file = &loaded.file;
+            warnings.push(format!("change {file} in the load directory too, or the next load undoes this"));
+        }
     }
 }
 
@@ -112,7 +130,7 @@ fn import_object(
 
     let outcome = match existing(client, &object, options) {
         Ok(Some((ours, theirs))) => reconcile(client, ours, theirs, options),
-        Ok(None) => create(client, object, options.disabled),
+        Ok(None) => create(client, object, options),
         Err(error) => Err(error),
     };
     match outcome {
@@ -166,7 +184,22 @@ fn reconcile(
     Ok(Outcome::Updated(warnings))
 }
 
-fn create(client: &Client, object: Object, disabled: bool) -> Result<Outcome, ClientError> {
+/// Handles an element of the configuration that was added on Kapacitor, and exists on the server too.
+fn reconcile_element(client: &Client, theirs: Setting, options: Options) -> Result<Outcome, ClientError> {
+    if drift::changed_settings(client, std::slice::from_ref(&theirs))?.is_empty() {
+        return Ok(Outcome::AlreadyExists);
+    }
+    if !options.update {
+        return Ok(Outcome::Differs);
+    }
+
+    let (section, element) = theirs.id.split_once('/').unwrap_or((&theirs.id, ""));
+    client.override_config(&format!("{section}/{element}"), &json!({ "set": theirs.options }))?;
+    Ok(Outcome::Updated(Vec::new()))
+}
+
+fn create(client: &Client, object: Object, options: Options) -> Result<Outcome, ClientError> {
+    let disabled = options.disabled;
     let imported = match object {
         Object::NotImported { kind, id, why } => {
             // The server already has the recording if the user has copied its file.
@@ -195,7 +228,12 @@ fn create(client: &Client, object: Object, disabled: bool) -> Result<Outcome, Cl
                 imported => without_warnings(imported?),
             }
         }
-        Object::Setting { path, request, .. } => without_warnings(client.override_config(&path, &request)?),
+        Object::Setting { id, path, request } => {
+            if !client.override_config(&path, &request)? {
+                return reconcile_element(client, Setting::new(id, &request), options);
+            }
+            Some(Vec::new())
+        }
         Object::Events { topic, events } => without_warnings(client.restore_events(&topic, &events)? > 0),
     };
     Ok(imported.map_or(Outcome::AlreadyExists, Outcome::Imported))

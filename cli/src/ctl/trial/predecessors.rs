@@ -1,7 +1,7 @@
 //! What the end of a trial needs from the servers that the cluster replaces.
 
 use crate::client::Client;
-use crate::ctl::drift::{self, Definitions, Difference};
+use crate::ctl::drift::{self, Difference, Stored};
 use crate::ctl::session::{Failure, Session};
 use crate::ctl::{predecessor, prometheus};
 use api_types::{ForeignTopic, NewEvent, NewEventState};
@@ -16,8 +16,8 @@ use std::path::Path;
 pub struct Predecessors {
     /// With their firing alerts.
     pub topics: Vec<ForeignTopic>,
-    /// Those in the databases of Kapacitors. `None` if there is no database.
-    definitions: Option<Definitions>,
+    /// `None` if there is no database.
+    stored: Option<Stored>,
     running_kapacitors: Vec<Client>,
     pub has_prometheus: bool,
     /// The IDs of the alerts that fire only on a Prometheus.
@@ -46,10 +46,10 @@ impl Predecessors {
 
     /// The definitions that differ between the Kapacitors and the cluster.
     pub fn differences(&mut self, client: &Client) -> Result<Vec<Difference>, String> {
-        if self.definitions.is_none() && self.running_kapacitors.is_empty() {
+        if self.stored.is_none() && self.running_kapacitors.is_empty() {
             return Ok(Vec::new());
         }
-        drift::differences(client, self.definitions.take().unwrap_or_default(), &self.running_kapacitors)
+        drift::differences(client, self.stored.take().unwrap_or_default(), &self.running_kapacitors)
     }
 
     fn add_server(&mut self, old: Client, new: &Client) -> Result<(), Failure> {
@@ -67,10 +67,9 @@ impl Predecessors {
     }
 
     fn add_file(&mut self, file: &str) -> Result<(), Box<dyn Error>> {
-        let definitions = self.definitions.get_or_insert_default();
+        let stored = self.stored.get_or_insert_default();
         objects::each::<Box<dyn Error>>(&Bolt::open(Path::new(file))?, &mut |object| {
-            definitions
-                .extend(drift::of_object(&object).map(|found| ((found.kind, found.id.clone()), found)));
+            stored.add(&object);
             match object {
                 Object::Events { topic, events } => self.topics.push(firing_topic(topic, &events)),
                 Object::NotImported { kind: kind @ ("topic" | "event"), id, why } => {

@@ -11,7 +11,7 @@
 //! 5. Define its default templates in `templates/default.tmpl` of the crate `routing`.
 //! 6. List its keys in `tests/alertmanager_keys.yml`, and add it to the comparison in `cluster-tests/alertmanager/`.
 //! 7. Pin its payloads in `tools/upgrade/payloads/`.
-//! 8. Describe it in `docs/manual/notify/routing-tree-receivers.md`.
+//! 8. Describe it in `docs/reference/alerting.md`.
 //!
 //! Queueing, retries and failover need no change. For scripts and topics, see [`crate::handlers`].
 

@@ -9,8 +9,5 @@ fn the_manual_lists_all_handlers() {
     }
 
     let written = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(
-        written == page,
-        "docs/reference/handlers.md is old: run this test with FARAD_WRITE_MANUAL=1"
-    );
+    assert!(written == page, "docs/reference/handlers.md is old: run this test with FARAD_WRITE_MANUAL=1");
 }

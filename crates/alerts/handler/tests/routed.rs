@@ -308,7 +308,7 @@ async fn only_a_services_confirmation_counts_as_delivered() {
 }
 
 #[tokio::test]
-async fn a_webhooks_fallback_has_real_alerts_and_every_recovery() {
+async fn a_webhooks_fallback_has_the_most_severe_alert_and_every_recovery() {
     let alerts = |request: &Request| request.json()["alerts"].as_array().expect("alerts").clone();
     let receiver =
         Receiver::with(move |request| Response::status(if alerts(request).len() > 2 { 413 } else { 200 }));
@@ -316,7 +316,10 @@ async fn a_webhooks_fallback_has_real_alerts_and_every_recovery() {
     let integration = format!("webhook_configs: [{{url: '{}'}}]", receiver.url());
 
     let mut delivery = routed(&rig, &integration, &["a", "b", "c", "d", "e"]);
-    for (_, alert) in &mut Arc::make_mut(delivery.group.as_mut().expect("a group")).alerts[2..] {
+    let group = Arc::make_mut(delivery.group.as_mut().expect("a group"));
+    group.alerts[0].1.level = Level::Warning;
+    group.alerts[1].1.level = Level::Critical;
+    for (_, alert) in &mut group.alerts[2..] {
         (alert.level, alert.ends) = (Level::Ok, Some(1));
     }
     assert!(rig.deliverer.submit(delivery));
@@ -326,7 +329,7 @@ async fn a_webhooks_fallback_has_real_alerts_and_every_recovery() {
     let sent: Vec<Value> = requests[2..].iter().flat_map(alerts).collect();
     let states: Vec<String> =
         sent.iter().map(|alert| format!("{} {}", alert["labels"]["host"], alert["status"])).collect();
-    assert_eq!(states.join(", ").replace('"', ""), "a firing, c resolved, d resolved, e resolved");
+    assert_eq!(states.join(", ").replace('"', ""), "b firing, c resolved, d resolved, e resolved");
 
     let full = alerts(&requests[0]);
     assert!(sent.iter().all(|alert| full.iter().any(|real| real["fingerprint"] == alert["fingerprint"])));

@@ -115,6 +115,13 @@ impl Overrides {
         }
     }
 
+    /// Whether an element exists and already has these options, secrets included.
+    pub fn has_options(&self, config: &Config, section: &str, element: &str, options: Options) -> bool {
+        let mut changed = self.clone();
+        let exists = changed.change_element(config, section, element, options, &[]).is_ok();
+        exists && config.with(&changed).ok() == config.with(self).ok()
+    }
+
     fn change_list(
         &mut self,
         config: &Config,

@@ -85,6 +85,8 @@ objects! {
         warnings: Vec<Warning>,
         /// The handlers, as `TOPIC/ID`, whose options differ from the stored ones. Secrets are compared too.
         changed_handlers: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
+        /// The settings that are missing from the configuration, or have other options there. Secrets are compared too.
+        changed_settings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
     Refusal { kind: String as "DefinitionKind", id: String, error: String, }
     Warning { kind: String as "DefinitionKind", id: String, warning: String, }
@@ -408,6 +410,9 @@ objects! {
         failed: Vec<NotLoaded>,
         warnings: Vec<FileWarning>,
     }
+    /// The definitions that come from a load directory, each by the path of its file.
+    LoadedFiles { files: Vec<LoadedFile>, }
+    LoadedFile { file: String, kind: String, id: String, }
     NotLoaded { file: String, error: String, }
     FileWarning { file: String, warning: String, }
 }

@@ -177,7 +177,10 @@ schemas! {
         templates: Option<Vec<NewTemplate>>,
         tasks: Option<Vec<NewTask>>,
         handlers: Option<Vec<NewTopicHandler>>,
+        settings: Option<Vec<NewSetting>>,
     }
+    /// Options of an element of the configuration. The ID is `SECTION` or `SECTION/ELEMENT`.
+    NewSetting { id: String, options: Map<String, Value>, }
     /// A step of RFC 6902.
     PatchStep { op: PatchOperation, path: String, from: Option<String>, value: Option<Value>, }
 

@@ -186,6 +186,7 @@ fn api_routes() -> Vec<Route> {
         api(Method::GET, "/kapacitor/v1/storage/stores", storage::list, "List the stores of Kapacitor's database").gives::<Stores>(),
         api(Method::POST, "/kapacitor/v1/storage/stores/{name}", storage::act, "Rebuild the indexes of a store (no-op: stores have no indexes)").takes::<StoreAction>().done(),
         api(Method::POST, "/kapacitor/v1/sideload/reload", sideload::reload, "Reload the sources of sideload nodes").done(),
+        api(Method::GET, "/kapacitor/v1/load", load::list, "List the definitions that come from a load directory").gives::<LoadedFiles>(),
         api(Method::POST, "/kapacitor/v1/load/reload", load::reload, "Reload the load directory").gives::<Loaded>(),
         api(Method::POST, "/kapacitor/v1/subscriptions", subscriptions::renew, "Update the InfluxDB subscriptions").done(),
         api(Method::DELETE, "/kapacitor/v1/subscriptions", subscriptions::delete, "Drop the InfluxDB subscriptions until they are updated or a member restarts").done(),

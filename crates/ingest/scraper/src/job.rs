@@ -5,7 +5,7 @@ use crate::endpoint::Endpoint;
 use crate::history::History;
 use crate::memory::{Memory, Share};
 use crate::relabel::{Labels, Rules};
-use crate::removed::{Destination, Histories, TargetId};
+use crate::removed::{Histories, TargetId};
 use config::tables::Scraper;
 use engine::Engine;
 use engine::targets::Scrape;
@@ -153,14 +153,8 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         labels.push(("job".to_owned(), String::new()));
     }
 
-    let Scraper { name, db, rp, honor_labels, .. } = &job.section;
-    // Targets that set their own labels may all have the same series, as replicas of a federation do.
-    let tags = if *honor_labels { Labels::new() } else { endpoint.tags.clone() };
-    let history = job.histories.of(TargetId {
-        destination: Destination { db: db.clone(), rp: rp.clone(), tags },
-        scraper: name.clone(),
-        url: endpoint.url().map(String::from).unwrap_or_default(),
-    });
+    let url = endpoint.url().map(String::from).unwrap_or_default();
+    let history = job.histories.of(TargetId::new(&job.section, &endpoint.tags, url));
 
     let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };
     loop {

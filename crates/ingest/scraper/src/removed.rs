@@ -3,6 +3,7 @@
 
 use crate::history::History;
 use crate::relabel::Labels;
+use config::tables::Scraper;
 use engine::Engine;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,15 @@ pub struct TargetId {
     pub destination: Destination,
     pub scraper: String,
     pub url: String,
+}
+
+impl TargetId {
+    pub fn new(scraper: &Scraper, tags: &Labels, url: String) -> TargetId {
+        // Targets that set their own labels may all have the same series, as replicas of a federation do.
+        let tags = if scraper.honor_labels { Labels::new() } else { tags.clone() };
+        let destination = Destination { db: scraper.db.clone(), rp: scraper.rp.clone(), tags };
+        TargetId { destination, scraper: scraper.name.clone(), url }
+    }
 }
 
 /// The histories of the targets of all scrapers.
@@ -156,5 +166,30 @@ mod tests {
         assert_eq!(removed(), "");
         let _scraped = [histories.of(target("back", "old")), histories.of(target("moved", "new"))];
         assert_eq!([removed(), removed()], ["gone", ""]);
+    }
+
+    #[test]
+    fn with_honor_labels_another_target_may_continue_the_series() {
+        for (honor_labels, ended) in [(false, 1), (true, 0)] {
+            let scraper = Scraper { honor_labels, ..Scraper::default() };
+            let histories = Histories::default();
+            let scrape = |instance: &str| {
+                let tags = [("instance".to_owned(), instance.to_owned())].into();
+                histories.of(TargetId::new(&scraper, &tags, format!("http://{instance}/federate")))
+            };
+            scrape("removed");
+            let _replica = scrape("replica");
+
+            let now = Instant::now();
+            histories.take_removed(now);
+            assert_eq!(histories.take_removed(now + DELAY).len(), ended);
+        }
+    }
+
+    #[test]
+    fn golden_formats_are_unchanged() {
+        test_support::golden::check("scraper", |samples| {
+            samples.postcard::<Vec<(TargetId, History)>>("file of scraped series");
+        });
     }
 }

@@ -1,6 +1,6 @@
 //! Warnings about scripts that are valid but do not do what they look like. A warning must be certain from the script
 //! alone: a false alarm costs more trust than a missing one. To add one: a function in `vet/`, a line in [`RULES`], a
-//! case in `cases/vet.md` and a line in `docs/manual/rules/vet.md`.
+//! case in `cases/vet.md` and a line in `docs/reference/diagnostics.md`.
 
 mod alerts;
 mod fields;

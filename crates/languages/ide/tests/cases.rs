@@ -118,7 +118,7 @@ fn cases() {
 #[test]
 fn every_warning_has_both_cases() {
     let cases = std::fs::read_to_string(directory().join("vet.md")).unwrap();
-    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/manual/rules/vet.md");
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/diagnostics.md");
     let manual = std::fs::read_to_string(manual).unwrap();
     for rule in ide::vet::RULES {
         let section = cases.split("\n## ").find(|section| section.starts_with(rule.code));

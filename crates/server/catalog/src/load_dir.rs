@@ -105,6 +105,11 @@ impl LoadDir {
         (file.versions.last() != Some(&MISSING)).then_some(&file.definition)
     }
 
+    /// The files that have not been deleted, with the objects that they define.
+    pub fn definitions(&self) -> impl Iterator<Item = (&Name, &Definition)> {
+        self.files.keys().filter_map(|path| Some((path, self.definition(path)?)))
+    }
+
     /// The files that a member had at its last scan.
     pub fn seen_by(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Definition)> {
         let had = move |file: &History| file.seen.get(&member).is_some_and(|version| *version != MISSING);

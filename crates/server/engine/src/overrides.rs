@@ -6,7 +6,9 @@ use catalog::Command;
 use config::{Change, Config};
 use member::host::queries::TryOverrides;
 use pipeline::Server;
+use serde_json::Value;
 use status::ServiceView;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,6 +29,13 @@ impl Engine {
         let overrides = configuration.overrides(self.catalog().config_overrides())?;
         let accepted = configuration.base.with(&overrides);
         Some(accepted.unwrap_or_else(|_| Config::clone(&configuration.current.borrow())))
+    }
+
+    /// Whether an element of the configuration exists and already has these options, from a file or an override.
+    pub fn has_options(&self, section: &str, element: &str, options: BTreeMap<String, Value>) -> bool {
+        let configuration = &self.host.configuration;
+        let overrides = configuration.overrides(self.catalog().config_overrides()).unwrap_or_default();
+        overrides.has_options(&configuration.base, section, element, options)
     }
 
     /// Changes the overrides of a section, if all live members accept the result. As in Kapacitor, a service can be removed

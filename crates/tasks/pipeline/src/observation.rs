@@ -1,6 +1,7 @@
 //! What a shard remembers of stopped tasks, retired hosts and failing queries.
 
 use crate::group::Group;
+use crate::node::Resource;
 use model::{Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,8 @@ pub(crate) struct Observation {
     pub stopped: BTreeMap<Name, StoppedTask>,
     /// The oldest first.
     pub retirements: Vec<Retirement>,
+    /// By task, from the end of its run until its next one starts.
+    pub scaled: BTreeMap<Name, ScaledResources>,
     /// The `stats` nodes that must not count their groups in the tick that a task is running.
     #[serde(skip)]
     pub withheld: BTreeMap<Name, Withheld>,
@@ -26,6 +29,14 @@ pub(crate) struct StoppedTask {
     pub at: Time,
     /// By the fingerprint of a deadman's input.
     pub groups: BTreeMap<u64, Vec<Group>>,
+}
+
+/// The resources that a task's autoscale nodes had seen with replicas when its run ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ScaledResources {
+    pub at: Time,
+    /// With the last number of replicas.
+    pub resources: Vec<(Resource, i64)>,
 }
 
 /// Groups that were forgotten on request. Queries continue to return their old points.

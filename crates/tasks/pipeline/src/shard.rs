@@ -12,6 +12,7 @@ mod moving;
 mod observed;
 mod queries;
 mod rule_groups;
+mod scaled;
 mod series;
 mod summaries;
 mod tasks;

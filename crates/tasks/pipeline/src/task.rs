@@ -11,6 +11,7 @@ use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
 use crate::nodes::alert::{Alert, AlertRule};
+use crate::nodes::autoscale::Autoscale;
 use crate::nodes::query::Query;
 use crate::nodes::window::Window;
 use crate::partition::Placement;
@@ -279,12 +280,13 @@ impl Task {
     }
 
     /// Whether it must learn of gaps in observed time, in a shard with these default lifetimes of groups. That includes a
-    /// pending period, although it needs no ticks.
+    /// pending period and what autoscale nodes leave to their next run, although they need no ticks.
     pub fn has_timers(&self, lifetimes: crate::Lifetimes) -> bool {
         let is_timed = |operator: &Operator| AnyNode::states(&*operator.node).due() < Time::MAX;
         let mut alerts = self.graph.nodes.iter().filter_map(|node| node.downcast::<Alert>());
         lifetimes.ttl_of(self.group_ttl) > 0
             || self.operators.iter().flatten().any(is_timed)
+            || self.graph.nodes.iter().any(|node| node.downcast::<Autoscale>().is_some())
             || alerts.any(|alert| alert.pending_period() > 0)
     }
 

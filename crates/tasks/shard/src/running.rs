@@ -311,6 +311,7 @@ impl RunningShard {
             TaskEntry::Stop { task } => {
                 let revision = self.revision(&task);
                 self.shard.remember_watched(&task, self.time.now);
+                self.shard.remember_scaled(&task, self.time.now);
                 self.shard.finish(index, self.time.now, &task, effects);
                 effects.revisions.resize(effects.events.len(), revision);
             }
@@ -329,6 +330,7 @@ impl RunningShard {
                 let id = task.id.clone();
                 let revision = self.revision(&task.id);
 
+                self.shard.remember_scaled(&id, self.time.now);
                 let since = |run: &[u8]| Run::decode(run).ok().map(|run| run.since);
                 if self.shard.definition(&id).is_some_and(|before| since(before) != since(&run)) {
                     self.shard.remember_watched(&id, self.time.now);
@@ -337,6 +339,7 @@ impl RunningShard {
 
                 let definition = Run::decode(&run).and_then(|run| Definition::decode(&run.definition));
                 self.shard.reload((index, self.time.now), task, run.into(), restored, effects);
+                self.shard.recall_scaled(&id, self.time.now);
                 if definition.is_ok_and(|definition| definition.keeps_watched) {
                     self.shard.recall_watched(&id, self.time.now);
                 } else {

@@ -1,14 +1,17 @@
 //! POST /check: validates templates, tasks and handlers without defining them, and returns their errors and warnings. The
-//! definitions may depend on each other.
+//! definitions may depend on each other. It also compares settings with the configuration.
 
 use super::topics::handlers;
 use crate::call::Call;
+use crate::error::ApiError;
 use crate::go_json::{self, member, text};
 use crate::handler_request;
+use crate::operations::Actor;
 use crate::reply::Reply;
 use crate::task_request::new_task;
 use api_types::{Refusal, Refusals, Warning};
 use engine::{Engine, TaskError};
+use http::Method;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -57,7 +60,26 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         note("handler", &id, checked.map(|checked| checked.warnings));
     }
 
-    Ok(Reply::object(Refusals { refused, warnings, changed_handlers }))
+    let changed_settings = changed_settings(&call.into_actor(), list(&body, "settings")?)?;
+    Ok(Reply::object(Refusals { refused, warnings, changed_handlers, changed_settings }))
+}
+
+/// The IDs of the configuration's elements that are missing or have other options.
+fn changed_settings(actor: &Actor, settings: &[Value]) -> Result<Vec<String>, ApiError> {
+    let mut changed = Vec::new();
+    for setting in settings {
+        let id = setting["id"].as_str().unwrap_or_default();
+        let (section, element) = id.split_once('/').unwrap_or((id, ""));
+
+        // The result confirms a guessed secret, so it is only for users who could replace that secret.
+        actor.authorize(&Method::POST, &format!("/config/{section}"))?;
+        let options = setting["options"].as_object().into_iter().flatten();
+        let options = options.map(|(name, value)| (name.clone(), value.clone())).collect();
+        if !actor.server.engine.has_options(section, element, options) {
+            changed.push(id.to_owned());
+        }
+    }
+    Ok(changed)
 }
 
 /// Returns the warnings or the error of a definition. The outer error is the response if the server is too busy to check.

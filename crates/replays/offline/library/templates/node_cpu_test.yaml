@@ -2,7 +2,7 @@ template: node_cpu.tick
 dbrp: prometheus.autogen
 interval: 1m
 tests:
-  - name: hosts that share an instance are told apart
+  - name: hosts that share an instance have separate alerts
     input:
       - node_cpu_seconds_total,instance=localhost:9100,host=busy,cpu=0,mode=idle value=100x25
       - node_cpu_seconds_total,instance=localhost:9100,host=busy,cpu=0,mode=iowait value=100x25

@@ -11,6 +11,7 @@ use super::TaskView;
 use crate::engine::Engine;
 use alert_types::role::Role;
 use catalog::Catalog;
+use joins::Suspicion;
 use member::samples::{Measurement, Place};
 use member::task_stats::Ingress;
 use model::Name;
@@ -101,8 +102,9 @@ impl Engine {
         found.extend(writes.rule_failures.get(&task.id).cloned());
         found.extend(input::misspelled_references(&evidence));
         found.extend(groups::absent_tags(&evidence));
-        let joins = joins::silent_joins(&evidence);
-        found.extend(joins.iter().filter(|join| !join.is_shifted).map(|join| join.warning(&evidence)));
+        let joins = joins::suspect_joins(&evidence);
+        let silent = joins.iter().filter(|join| join.suspicion == Suspicion::Silent);
+        found.extend(silent.map(|join| join.warning(&evidence)));
         found.extend(feedback::own_output(task, &self.host.effects.influx.load()));
         found.extend(without_receiver(&self.catalog(), task));
         found
@@ -115,9 +117,10 @@ impl Engine {
         let mut found = self.diagnose_with(view, &writes);
 
         let evidence = Evidence { view, task, arrivals: &writes.arrivals };
-        for join in joins::silent_joins(&evidence).iter().filter(|join| join.is_shifted) {
-            let (waiting, missing) = self.shown(&task.id, join.node).await;
-            if missing.is_empty() && join.has_dropped_input(&waiting) {
+        for join in joins::suspect_joins(&evidence).iter().filter(|join| join.suspicion != Suspicion::Silent)
+        {
+            let (shown, missing) = self.shown(&task.id, join.node).await;
+            if missing.is_empty() && join.is_confirmed_by(&shown) {
                 found.push(join.warning(&evidence));
             }
         }

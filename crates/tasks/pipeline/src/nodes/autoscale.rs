@@ -20,6 +20,7 @@ use std::sync::Arc;
 use tick::ast::Expr;
 
 pub use crate::node::{Platform, Resource};
+pub(crate) use operator::Memory;
 
 pub const COUNTERS: &[&str] = &["cooldown_drops", "decrease_events", "increase_events"];
 
@@ -91,6 +92,15 @@ impl Autoscale {
             increase_cooldown: Duration(0),
             decrease_cooldown: Duration(0),
         }
+    }
+
+    pub(crate) fn resource_named(&self, name: &str) -> Resource {
+        Resource { name: name.to_owned(), ..self.resource.clone() }
+    }
+
+    pub(crate) fn scales(&self, resource: &Resource) -> bool {
+        let name = if self.name_tag.is_empty() { &self.resource.name } else { &resource.name };
+        self.resource_named(name) == *resource
     }
 
     /// The tags of the points that are emitted, with their values.

@@ -55,6 +55,13 @@ pub static KIND: Kind = Kind {
     counters: &[],
 };
 
+/// The name of the row that a join shows with the number of each parent's messages that wait for a partner.
+pub const WAITING_ROW: &str = "waiting";
+
+/// The name of the row that a join of batches shows with two numbers: the sets that gave points, and those that gave none
+/// although each batch had some.
+pub const OVERLAP_ROW: &str = "overlap";
+
 /// Nanoseconds. This is longer than the usual ten seconds between two writes of an agent, because a point
 /// that comes after its set was flushed finds no partner, and after a union it is out of order.
 pub(super) const IDLE_TIMEOUT: i64 = 20_000_000_000;

@@ -17,6 +17,12 @@ impl Shard {
             for shard in shards.iter_mut() {
                 let observation = shard.observation.get_or_insert_default();
                 observation.stopped.extend(own.stopped.clone());
+                for (task, scaled) in &own.scaled {
+                    let merged = observation.scaled.entry(task.clone());
+                    let merged =
+                        merged.and_modify(|merged| merged.resources.extend(scaled.resources.clone()));
+                    merged.or_insert_with(|| scaled.clone());
+                }
                 // All shards have logged the same ones.
                 observation.retirements.clone_from(&own.retirements);
             }

@@ -1,9 +1,11 @@
-//! Joins that have had much input from all parents, and no output.
+//! Joins that have had much input from all parents, and have matched no point.
 
 use super::Evidence;
 use super::groups::METRIC_NAME;
 use model::{Row, Value};
+use pipeline::edge::EdgeKind;
 use pipeline::nodes::from::From;
+use pipeline::nodes::join::{OVERLAP_ROW, WAITING_ROW};
 use std::sync::Arc;
 use tick::ast::{Expr, ExprKind};
 
@@ -13,22 +15,39 @@ const INPUT_MIN: u64 = 10;
 /// Nodes below which a join may match rarely.
 const SELECTIVE: [&str; 4] = ["alert", "changeDetect", "sample", "where"];
 
-/// A join that has emitted nothing, although no node above it selects points.
-pub(super) struct SilentJoin {
+/// A join that should have matched by now: it has had much input, and no node above it selects points.
+pub(super) struct SuspectJoin {
     pub node: usize,
-    /// Its points may still be waiting for partners that come much later.
-    pub is_shifted: bool,
+    pub suspicion: Suspicion,
     /// The messages that each parent has sent to it.
     received: Vec<u64>,
 }
 
-pub(super) fn silent_joins(evidence: &Evidence<'_>) -> Vec<SilentJoin> {
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Suspicion {
+    /// It has emitted nothing.
+    Silent,
+    /// It has emitted nothing, but its points may be waiting for partners that come much later.
+    Shifted,
+    /// It has emitted batches, which may all have been empty.
+    EmptyBatches,
+}
+
+pub(super) fn suspect_joins(evidence: &Evidence<'_>) -> Vec<SuspectJoin> {
     let graph = &evidence.task.graph;
-    let silent = |at: usize| {
+    let suspect = |at: usize| {
         let node = &graph.nodes[at];
-        if node.kind.name != "join" || evidence.emitted(at) > 0 {
+        if node.kind.name != "join" {
             return None;
         }
+
+        let above: Vec<&str> = graph.above(at).iter().map(|above| graph.nodes[*above].kind.name).collect();
+        let suspicion = match evidence.emitted(at) {
+            0 if above.contains(&"shift") => Suspicion::Shifted,
+            0 => Suspicion::Silent,
+            _ if node.provides == EdgeKind::Batch => Suspicion::EmptyBatches,
+            _ => return None,
+        };
 
         let per_child =
             |parent: &usize| evidence.emitted(*parent) / graph.nodes[*parent].children.len() as u64;
@@ -40,16 +59,11 @@ pub(super) fn silent_joins(evidence: &Evidence<'_>) -> Vec<SilentJoin> {
             filter.is_some_and(|filter| reads_field(filter, &is_field))
         });
 
-        let above: Vec<&str> = graph.above(at).iter().map(|above| graph.nodes[*above].kind.name).collect();
         let is_selective = filters_fields || above.iter().any(|kind| SELECTIVE.contains(kind));
         let has_input = received.iter().all(|count| *count >= INPUT_MIN);
-        (has_input && !is_selective).then(|| SilentJoin {
-            node: at,
-            is_shifted: above.contains(&"shift"),
-            received,
-        })
+        (has_input && !is_selective).then_some(SuspectJoin { node: at, suspicion, received })
     };
-    (0..graph.nodes.len()).filter_map(silent).collect()
+    (0..graph.nodes.len()).filter_map(suspect).collect()
 }
 
 /// Whether a filter reads the value of a field. One that only asks whether it is present passes nearly all points.
@@ -65,17 +79,29 @@ fn reads_field(filter: &Expr, is_field: &dyn Fn(&str) -> bool) -> bool {
     }
 }
 
-impl SilentJoin {
-    /// Whether it has given up on many messages of each parent. `waiting` has the row that it shows in each shard.
-    pub fn has_dropped_input(&self, waiting: &[Option<Arc<Row>>]) -> bool {
-        let dropped = |parent: usize| {
-            let count = |row: &Arc<Row>| match row.values.first()?.get(parent)? {
-                Some(Value::Int(count)) => Some(count.unsigned_abs()),
-                _ => None,
-            };
-            self.received[parent].saturating_sub(waiting.iter().flatten().filter_map(count).sum())
+/// The sum of a column over the rows of that name. `None` if there is no such row.
+fn total(shown: &[Option<Arc<Row>>], name: &str, column: usize) -> Option<u64> {
+    let count = |row: &Arc<Row>| match row.values.first()?.get(column)? {
+        Some(Value::Int(count)) => Some(count.unsigned_abs()),
+        _ => None,
+    };
+    shown.iter().flatten().filter(|row| &*row.name == name).filter_map(count).reduce(u64::saturating_add)
+}
+
+impl SuspectJoin {
+    /// Whether the rows that the join shows in all shards confirm the suspicion.
+    pub fn is_confirmed_by(&self, shown: &[Option<Arc<Row>>]) -> bool {
+        if self.suspicion == Suspicion::EmptyBatches {
+            let joined = total(shown, OVERLAP_ROW, 0);
+            let disjoint = total(shown, OVERLAP_ROW, 1);
+            return joined == Some(0) && disjoint >= Some(INPUT_MIN);
+        }
+
+        let has_dropped_many = |(parent, received): (usize, &u64)| {
+            let waiting = total(shown, WAITING_ROW, parent);
+            waiting.is_some_and(|waiting| received.saturating_sub(waiting) >= INPUT_MIN)
         };
-        !waiting.is_empty() && (0..self.received.len()).all(|parent| dropped(parent) >= INPUT_MIN)
+        self.received.iter().enumerate().all(has_dropped_many)
     }
 
     pub fn warning(&self, evidence: &Evidence<'_>) -> String {

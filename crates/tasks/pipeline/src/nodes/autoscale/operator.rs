@@ -1,7 +1,7 @@
 //! The autoscaling operator: the state of each resource, and the points that wait for responses.
 
+use super::Autoscale;
 use super::decision::{Decision, History, Limits, decide};
-use super::{Autoscale, Resource};
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::group::Group;
 use crate::node::{Call, Cx, Node, NodeResponse, Request};
@@ -72,6 +72,23 @@ struct ResourceState {
 }
 
 impl Memory {
+    /// The resources that have had replicas, with their last number.
+    pub fn last_counts(&self) -> impl Iterator<Item = (&str, i64)> {
+        self.resources.iter().filter_map(|(name, known)| {
+            let count = known.count.map_or(0, |(count, _)| count);
+            (count > 0 || known.is_paused).then_some((name.as_str(), count))
+        })
+    }
+
+    /// Adds one of the [`Self::last_counts`] of an earlier run. The number is read again before it is used.
+    pub fn recall(&mut self, name: &str, count: i64, now: Time) {
+        self.resources.entry(name.to_owned()).or_insert_with(|| ResourceState {
+            count: Some((count, now.saturating_sub(COUNT_VALID_FOR))),
+            is_paused: count == 0,
+            ..ResourceState::default()
+        });
+    }
+
     fn paused(&self) -> Vec<&str> {
         self.resources.iter().filter(|(_, known)| known.is_paused).map(|(name, _)| name.as_str()).collect()
     }
@@ -203,12 +220,8 @@ impl Node for Operator {
 }
 
 impl Operator {
-    fn resource(&self, name: &str) -> Resource {
-        Resource { name: name.to_owned(), ..self.node.resource.clone() }
-    }
-
     fn fail(&self, cx: &mut Cx<'_>, name: &str, points: u64, why: &str) {
-        cx.error(points, NodeError::new(format!("failed to scale {}", self.resource(name)), why));
+        cx.error(points, NodeError::new(format!("failed to scale {}", self.node.resource_named(name)), why));
     }
 
     /// Takes a point, and judges it unless it has to wait.
@@ -282,7 +295,7 @@ impl Operator {
                 node: cx.name.clone(),
                 quiet: cx.quiet,
                 answered: true,
-                request: Request::Scale { resource: self.resource(name), change },
+                request: Request::Scale { resource: self.node.resource_named(name), change },
             });
         }
     }

@@ -1,18 +1,18 @@
 //! Joins batches. Those with the same rounded time make a set, and their points are joined by rounded time.
 //! The output is a batch even if it has no points.
 
-use super::Rules;
 use super::columns::{Fields, SparseColumns};
 use super::ends::State;
 use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::Set;
+use super::{OVERLAP_ROW, Rules};
 use crate::edge::{Batch, Flow, Mark, Message};
 use crate::endpoint::EndpointRow;
 use crate::merge::order::InOrder;
 use crate::node::{Cx, Node};
 use crate::observed::Gap;
 use crate::state::States;
-use model::{Column, Field, Name, OriginColumn, Rows, TagColumn, TagSet, Time};
+use model::{Column, Field, Name, OriginColumn, Row, Rows, TagColumn, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use std::sync::Arc;
@@ -86,9 +86,20 @@ impl Node for BatchOperator {
                 added += sent.piece.weight();
                 let mut sets = Vec::new();
                 self.rules.collect(cx, states, sent, |set, group| sets.push((set, group)));
-                out.extend(
-                    sets.into_iter().filter_map(|(set, group)| self.join(cx, set, group, batch.ordinal)),
-                );
+                for (set, group) in sets {
+                    let has_points =
+                        |held: &Option<HeldBatch>| held.as_ref().is_some_and(|held| !held.times.is_empty());
+                    let all_have_points = set.points.iter().all(has_points);
+                    let Some(joined) = self.join(cx, set, group, batch.ordinal) else { continue };
+
+                    let overlap = &mut states.get(0).overlap;
+                    if !joined.rows.is_empty() {
+                        overlap.joined += 1;
+                    } else if all_have_points {
+                        overlap.disjoint += 1;
+                    }
+                    out.push(joined);
+                }
             }
         }
 
@@ -111,7 +122,18 @@ impl Node for BatchOperator {
     }
 
     fn show(&self, states: &States<Self::State>) -> Vec<EndpointRow> {
-        self.rules.show_waiting(states)
+        let overlap = states.peek(0).map(|state| state.overlap).unwrap_or_default();
+        let counts = [overlap.joined, overlap.disjoint].map(|count| Some(Value::Int(count as i64)));
+        let row = Row {
+            name: OVERLAP_ROW.into(),
+            tags: TagSet::empty(),
+            columns: vec!["joined".into(), "disjoint".into()],
+            values: vec![counts.into()],
+        };
+
+        let mut rows = self.rules.show_waiting(states);
+        rows.push(EndpointRow { since: (0, 0), row: Some(row.into()) });
+        rows
     }
 
     fn skip_gap(&self, states: &mut States<Self::State>, gap: Gap) {

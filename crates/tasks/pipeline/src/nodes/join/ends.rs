@@ -1,9 +1,9 @@
 //! Handles barriers, idle parents, and the end of groups and of the task for a join. Also flushes the oldest
 //! points when too many are waiting.
 
-use super::Rules;
 use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::{Set, Sets};
+use super::{Rules, WAITING_ROW};
 use crate::edge::Mark;
 use crate::endpoint::EndpointRow;
 use crate::node::Cx;
@@ -24,11 +24,23 @@ pub struct State<P> {
     /// Only in group 0: the weight that may still arrive, in all groups, before the backlog must be
     /// counted. If the state of group 0 is dropped, the next entry counts.
     room: u64,
+    /// Only in group 0. It serves diagnoses, and does not affect the output.
+    #[serde(skip)]
+    pub overlap: Overlap,
+}
+
+/// Whether the batches that a join has matched had points of the same time.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Overlap {
+    /// Sets that gave a batch with points.
+    pub joined: u64,
+    /// Sets that gave an empty batch, although each parent's batch had points.
+    pub disjoint: u64,
 }
 
 impl<P> Default for State<P> {
     fn default() -> State<P> {
-        State { sets: Sets::default(), on: None, room: 0 }
+        State { sets: Sets::default(), on: None, room: 0, overlap: Overlap::default() }
     }
 }
 
@@ -49,7 +61,7 @@ impl Rules {
             Some(Value::Int(sets.filter(|set| set.points[source].is_some()).count() as i64))
         };
         let row = Row {
-            name: "waiting".into(),
+            name: WAITING_ROW.into(),
             tags: TagSet::empty(),
             columns: self.prefixes.iter().map(|prefix| prefix.as_str().into()).collect(),
             values: vec![(0..self.sources()).map(waiting).collect()],

@@ -43,7 +43,9 @@ impl Fixture {
         self.reload();
         let origin = Arc::new(Origin { db: self.db.into(), rp: "rp".into(), name: "m".into() });
         let mut entry = Entry { clock: self.now, first_series: self.series.len() as u32, ..Entry::default() };
-        let (mut numbers, mut values, mut markers) = (Vec::new(), Column::default(), Column::default());
+        let mut numbers = Vec::new();
+        let mut values = Column::default();
+        let mut markers = Column::default();
 
         for line in lines.split(' ') {
             let (name, suffix) = line.split_at(2);
@@ -61,7 +63,8 @@ impl Fixture {
 
         let mut fields = vec![("v".into(), values)];
         fields.extend(lines.contains(['?', '!']).then(|| (FIELD.into(), markers)));
-        let (times, ordinals) = (vec![self.now; numbers.len()], (0..numbers.len() as u32).collect());
+        let times = vec![self.now; numbers.len()];
+        let ordinals = (0..numbers.len() as u32).collect();
         entry.runs.push(SourceRun { origin, times, series: numbers, ordinals, fields });
 
         let mut effects = Effects::default();
