@@ -14,7 +14,7 @@ pub(super) const NOISY: Command = Command {
     summary: "Rank rules and alerts by their notifications and flapping.",
     usage: "Usage: kapacitor noisy [options] [matcher]...
 
-	Rank rules and alerts by the level changes in the alert history:
+	Rank rules and alerts by their notifications:
 
 		$ kapacitor noisy -last 1d
 		$ kapacitor noisy -by flapping task=telegraf-cpu

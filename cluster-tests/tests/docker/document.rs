@@ -182,7 +182,7 @@ fn influxdb(shell: &Shell<'_>) -> Outcome {
     let refused = shell.run(&BESIDE_INFLUXDB.replace("run", "run -p 9092:9092"));
     if !refused.is_err_and(|why| why.to_string().contains("conflicting options")) {
         return Err(Failure::broken(
-            "Docker takes -p with --net=container: the manual says that it does not",
+            "Docker takes -p with --net=container: deploy/README.md says that it does not",
         ));
     }
 

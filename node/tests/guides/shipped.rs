@@ -1,7 +1,7 @@
 //! The commands in the manual of each release still print what it says. `tools/upgrade/shipped.py` records the manuals.
 
-use super::manual::{MANUAL_DIR, follow_blocks, pages_in};
-use super::script::{Block, blocks_of};
+use super::manual::{MANUAL_DIR, blocks_up_to, follow_blocks, pages_in};
+use super::script::Block;
 use crate::surface::source;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -56,7 +56,7 @@ const CHANGES: &[Change] = &[
 fn the_manuals_of_the_releases_still_hold() {
     // `manual.rs` follows the current pages, and most released ones have the same steps.
     let current = pages_with_commands(Path::new(MANUAL_DIR));
-    let mut followed: BTreeSet<String> = current.iter().map(|page| steps(&blocks_of(page))).collect();
+    let mut followed: BTreeSet<String> = current.iter().map(|page| steps(&blocks_up_to(page))).collect();
     let mut pages = 0;
     for [release] in source::captures(r"(?m)^(\w+) \d+$", &source::read("tools/upgrade/releases.txt")) {
         let files = unpack(&release);
@@ -87,7 +87,7 @@ fn pages_with_commands(manual: &Path) -> BTreeSet<PathBuf> {
 }
 
 fn released_blocks(release: &str, page: &Path) -> Vec<Block> {
-    let mut blocks = blocks_of(page);
+    let mut blocks = blocks_up_to(page);
     if blocks.iter().any(needs_promtool)
         && !test_support::has_program("prometheus", "promtool", &["--version"])
     {

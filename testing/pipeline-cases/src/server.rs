@@ -316,6 +316,7 @@ impl Server {
             }
             Request::Agent { .. } => agent::encode_response(body).map_err(unreadable)?,
             Request::Rules(_) => return Err(unreadable("cases have no rule groups".to_owned())),
+            Request::Census => return Err(unreadable("cases divide no deadman".to_owned())),
             Request::Scale { .. } => {
                 let text = String::from_utf8_lossy(body).into_owned();
                 (true, autoscale::encode_response(&text.parse().map_err(|_| text)))
@@ -602,6 +603,7 @@ fn call_lines(call: &Call) -> Vec<String> {
         Request::Influx { cluster, what } => return named(influx::lines(cluster, what)),
         Request::Agent { function, what } => return named(agent::lines(function, what)),
         Request::Rules(request) => return named(vec![format!("{request:?}")]),
+        Request::Census => return named(vec!["census".to_owned()]),
         Request::Scale { resource, change } => {
             let to = format!("{}/{resource}", resource.platform.section());
             let change = change.as_ref();

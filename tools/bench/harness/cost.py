@@ -38,16 +38,20 @@ class Meter:
 
     deployment: Deployment
     counters: dict[str, float]
-    cpu_seconds: float
+    # Of each member.
+    cpu_seconds: list[float]
     began: float
 
     @classmethod
     async def start(cls, deployment: Deployment) -> "Meter":
         counters = await log_counters(deployment) | {"disk_bytes": deployment.disk_bytes_written()}
-        return cls(deployment, counters, sum(deployment.cpu_seconds()), time.monotonic())
+        return cls(deployment, counters, deployment.cpu_seconds(), time.monotonic())
 
     def cpu_used(self) -> float:
-        return sum(self.deployment.cpu_seconds()) - self.cpu_seconds
+        return sum(self.cpu_used_by_member())
+
+    def cpu_used_by_member(self) -> list[float]:
+        return [now - before for now, before in zip(self.deployment.cpu_seconds(), self.cpu_seconds, strict=True)]
 
     def elapsed(self) -> float:
         return time.monotonic() - self.began
@@ -55,7 +59,8 @@ class Meter:
     async def read(self) -> dict[str, float]:
         """Output fields for the period so far, with each counter as a total and as a rate."""
         seconds = self.elapsed()
-        fields = {"measured_s": round(seconds, 1), "cpu_s": round(self.cpu_used(), 3)}
+        used = self.cpu_used_by_member()
+        fields = {"measured_s": round(seconds, 1), "cpu_s": round(sum(used), 3), "busiest_cpu_s": round(max(used), 3)}
         for name, value in (await Meter.start(self.deployment)).counters.items():
             increase = round(value - self.counters[name])
             fields |= {name: increase, f"{name}_per_second": round(increase / seconds, 1)}

@@ -47,6 +47,8 @@ pub struct Alerting {
     pub rejoins: Rejoins,
     /// Set while this isolated member is not known to get all points of its series.
     pub partial_view: Option<PartialView>,
+    /// Set while another member may be notifying in isolation. Like the view, it is not stored, and only `plan` reads it.
+    pub may_have_isolated_peer: bool,
     pub(crate) observations: Observations,
     pub(crate) downtime: Option<Downtime>,
     pub tree: Option<Tree>,

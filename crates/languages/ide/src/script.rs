@@ -214,6 +214,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
             cadences: &[],
             lookback: &pipeline::lookback::Lookback::default(),
             below_source: node.parents == [0],
+            below_stats: false,
             demand: &Demand::All,
             server: &server,
             dbrps: &dbrps,

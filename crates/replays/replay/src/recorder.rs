@@ -341,6 +341,7 @@ fn shown(request: &Request) -> Option<(EffectKind, String, String)> {
             ..
         }
         | Request::Rules(_)
+        | Request::Census
         | Request::Agent { .. } => {
             return None;
         }
@@ -352,6 +353,6 @@ pub fn accepted(request: &Request) -> Vec<u8> {
     match request {
         Request::Post { .. } => http_post::encode_response(200, &[]),
         Request::Influx { .. } => influxdb_out::encode_response(&Ok(())),
-        Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) => Vec::new(),
+        Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) | Request::Census => Vec::new(),
     }
 }

@@ -5,6 +5,7 @@ use effects::ServerRequest;
 use limits::Failure;
 use line::Precision;
 use pipeline::node::Write;
+use pipeline::nodes::stats::Census;
 use std::sync::Weak;
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -19,9 +20,21 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
                 ServerRequest::Write { write, identity, reply } => {
                     drop(reply.send(write_back(&engine, &write, identity).await));
                 }
+                ServerRequest::Census { task, node, reply } => {
+                    let _ = reply.send(census(&engine, &task, &node).await);
+                }
             }
         });
     }
+}
+
+async fn census(engine: &Engine, task: &str, node: &str) -> Census {
+    let running = engine.host.router.task(task);
+    let at = running.and_then(|running| running.names.iter().position(|name| &**name == node));
+    let Some(at) = at else { return Census::default() };
+
+    let (rows, _) = engine.shown(task, at).await;
+    Census::of_rows(&rows)
 }
 
 async fn write_back(engine: &Engine, points: &Write, identity: (u64, u64)) -> Result<(), Failure> {

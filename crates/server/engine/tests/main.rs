@@ -6,6 +6,7 @@ mod annotations;
 mod autoscale;
 mod cluster_log;
 mod data_dir;
+mod deadman;
 mod events;
 mod gather_calls;
 mod group_commit;

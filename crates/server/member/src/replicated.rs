@@ -298,6 +298,17 @@ impl ReplicatedState {
         self.sync_queues();
     }
 
+    /// Plans again if the value changes. A snapshot resets it, so call this periodically.
+    pub fn set_may_have_isolated_peer(&self, value: bool) {
+        if self.catalog.read_recursive().alerting().may_have_isolated_peer == value {
+            return;
+        }
+
+        let _guard = self.owning.lock();
+        self.catalog.write().alerting_mut().may_have_isolated_peer = value;
+        self.notifier.reassign(&self.catalog.read_recursive(), self.is_delivering());
+    }
+
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
     pub fn follow_observations(&self, gets_points: bool, writers: Writers) {
         let mut catalog = self.catalog.write();

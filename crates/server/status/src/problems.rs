@@ -1,6 +1,7 @@
 //! Rules that find problems in the status of a cluster, and advise operators how to solve them.
 
 pub mod access;
+pub mod capacity;
 pub mod format;
 mod groups;
 mod influxdb;

@@ -113,7 +113,7 @@ impl Effects {
                 self.respond(call, true, autoscale::encode_response(&Err(why.to_owned()))).await;
             }
             // Never rejected: their nodes bound the queue.
-            Request::Agent { .. } | Request::Rules(_) => {}
+            Request::Agent { .. } | Request::Rules(_) | Request::Census => {}
         }
     }
 
@@ -170,6 +170,10 @@ async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
             Request::Scale { .. } if !runs => effects.reject(call, "the task does not run").await,
             Request::Scale { resource, change } => effects.scale(call, resource, *change).await,
             Request::Rules(request) => effects.call_rules(call, request).await,
+            Request::Census => {
+                let census = home.census(call).await;
+                effects.respond(call, true, census.encode()).await;
+            }
             // Agent calls are not queued here.
             Request::Agent { .. } => {}
         }

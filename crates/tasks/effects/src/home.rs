@@ -1,7 +1,9 @@
 //! What side effects need from the server that runs their tasks. They send it requests, because the server owns them.
 
 use limits::{Failure, transient};
-use pipeline::node::{NodeResponse, Write};
+use model::Name;
+use pipeline::node::{Call, NodeResponse, Write};
+use pipeline::nodes::stats::Census;
 use pipeline::task::Task;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -13,6 +15,8 @@ pub enum ServerRequest {
     LogResponse { shard: u32, response: NodeResponse, reply: Reply },
     /// Writes loopback points, once for each identity.
     Write { write: Arc<Write>, identity: (u64, u64), reply: Reply },
+    /// Counts the groups of a `stats` node in all shards.
+    Census { task: Name, node: Name, reply: oneshot::Sender<Census> },
 }
 
 type FindTask = dyn Fn(&str) -> Option<Arc<Task>> + Send + Sync;
@@ -45,6 +49,17 @@ impl Home {
 
     pub(crate) async fn write_back(&self, write: &Arc<Write>, identity: (u64, u64)) -> Result<(), Failure> {
         self.request(|reply| ServerRequest::Write { write: write.clone(), identity, reply }).await
+    }
+
+    /// If the server is gone, no shard has responded.
+    pub(crate) async fn census(&self, call: &Call) -> Census {
+        let (reply, response) = oneshot::channel();
+        drop(self.requests.send(ServerRequest::Census {
+            task: call.task.clone(),
+            node: call.node.clone(),
+            reply,
+        }));
+        response.await.unwrap_or_default()
     }
 
     async fn request(&self, request: impl FnOnce(Reply) -> ServerRequest) -> Result<(), Failure> {

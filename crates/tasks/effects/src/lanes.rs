@@ -61,7 +61,7 @@ pub fn bytes(call: &Call) -> usize {
             Influx::Select { query } | Influx::Flux { query, .. } => query.len(),
             Influx::CreateDatabase { .. } | Influx::Dropped { .. } => 0,
         },
-        Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) => 0,
+        Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) | Request::Census => 0,
     };
     body + 256
 }

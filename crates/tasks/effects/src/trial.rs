@@ -19,7 +19,7 @@ impl Effects {
             }),
             Request::Influx { what, .. } => influx_effect(what),
             // An evaluation asks the gate before each of its writes.
-            Request::Agent { .. } | Request::Rules(_) => None,
+            Request::Agent { .. } | Request::Rules(_) | Request::Census => None,
         };
 
         let Some((kind, description)) = effect else { return false };

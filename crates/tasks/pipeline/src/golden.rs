@@ -171,6 +171,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
     samples.postcard::<crate::observation::Observation>("checkpoint observation");
+    samples.postcard::<nodes::stats::Census>("response to a census");
     samples.postcard::<query::progress::Progress>("trailer of query states");
     samples.postcard::<Vec<Vec<String>>>("trailer of autoscale states");
     samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");

@@ -254,6 +254,8 @@ pub struct Build<'a> {
     pub lookback: &'a Lookback,
     /// Its parent is the source of the task.
     pub below_source: bool,
+    /// Its first input derives from the counts of a `stats` node.
+    pub below_stats: bool,
     /// The part of each point that its children need, if the node keeps points.
     pub demand: &'a Demand,
     pub server: &'a Server,
@@ -597,6 +599,7 @@ pub struct Cx<'a> {
     pub identity: &'a mut Identity,
     pub stats: &'a NodeStats,
     pub task: &'a Name,
+    pub(crate) placement: &'a Placement,
     /// Name of the node.
     pub name: &'a Name,
     pub effects: &'a mut Effects,
@@ -641,9 +644,22 @@ impl Cx<'_> {
 
     /// True in the shard that has the nodes of the task which cannot be in several.
     pub fn is_home(&self) -> bool {
+        home_shard(self.task, self.shards()) == self.identity.shard
+    }
+
+    /// True if the points of the task are in several shards.
+    pub(crate) fn is_divided(&self) -> bool {
+        self.shards() > 1 && !matches!(self.placement, Placement::Whole(_))
+    }
+
+    /// True in the shard that has the group without tags.
+    pub(crate) fn has_untagged_group(&self) -> bool {
+        self.placement.shard(&TagSet::empty(), self.shards()) == self.identity.shard
+    }
+
+    pub(crate) fn shards(&self) -> u32 {
         // There is a count of groups for each shard.
-        let shards = self.stats.groups.len() as u32;
-        home_shard(self.task, shards) == self.identity.shard
+        self.stats.groups.len() as u32
     }
 
     /// The group with that number in the input.

@@ -89,7 +89,8 @@ pub struct Task {
     pub sources: Vec<Source>,
     /// For each source, if the task need not see points with other values of these tags.
     pub(crate) required_tags: Option<Vec<RequiredTags>>,
-    /// As wide as its groups allow, unless the run has [a narrower one](Task::ordered_placement).
+    /// As wide as its nodes allow, unless the run has [a narrower](Task::ordered_placement) or
+    /// [a wider one](Task::divided_placement).
     pub placement: Placement,
     /// See [`Task::set_locality`].
     locality: Option<Name>,
@@ -151,11 +152,12 @@ impl Task {
         graph.nodes.shrink_to_fit();
 
         let inputs = groupings(&graph);
-        let placement = placement(&id, &graph, &inputs.of_parents);
+        let placement = placement(&id, &graph, &inputs.of_parents, &[]);
         let cadences = cadences(&graph);
         let lookbacks = lookbacks(&graph);
         let mut operators = Vec::with_capacity(graph.nodes.len());
         let mut needs = Vec::new();
+        let mut below_stats = vec![false; graph.nodes.len()];
 
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
@@ -163,6 +165,7 @@ impl Task {
                 continue;
             };
 
+            below_stats[at] = graph.nodes[first].is_tap() || below_stats[first];
             let cx = Build {
                 task: &id,
                 name: &names[at],
@@ -171,6 +174,7 @@ impl Task {
                 cadences: &cadences[at],
                 lookback: &lookbacks[at],
                 below_source: node.parents == [0],
+                below_stats: below_stats[at],
                 demand: &demand(&graph, at),
                 server,
                 dbrps: &dbrps,
@@ -242,13 +246,26 @@ impl Task {
 
     /// The widest placement that keeps each group in one shard.
     pub(crate) fn group_placement(&self) -> Placement {
-        placement(&self.id, &self.graph, &groupings(&self.graph).of_parents)
+        let groupings = groupings(&self.graph);
+        let deadmen = self.graph.deadmen().map(|(node, _)| node);
+        let divided: Vec<usize> =
+            deadmen.filter(|node| is_divisible(&self.graph, &groupings, *node)).collect();
+        placement(&self.id, &self.graph, &groupings.of_parents, &divided)
+    }
+
+    /// Like [`Self::ordered_placement`], but a deadman does not confine the task to one shard. That needs cluster version 5, and
+    /// a server that responds to [`Request::Census`](crate::node::Request::Census).
+    pub fn divided_placement(&self) -> Placement {
+        self.ordered(self.group_placement())
     }
 
     /// The placement, narrowed so that groups with the same alert ID share a shard. Events of different shards reach a topic in
     /// any order.
     pub fn ordered_placement(&self) -> Placement {
-        let mut placement = self.placement.clone();
+        self.ordered(self.placement.clone())
+    }
+
+    fn ordered(&self, mut placement: Placement) -> Placement {
         for topics in self.alerts.iter().filter(|topics| topics.anonymous.is_some() || topics.named.is_some())
         {
             let Some(at) = self.names.iter().position(|name| **name == *topics.node) else { continue };
@@ -492,8 +509,8 @@ fn lookbacks(graph: &Graph) -> Vec<Lookback> {
 }
 
 /// The placement of a task, from how the inputs of its nodes are grouped (`inputs[node]` has one
-/// grouping per parent).
-fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
+/// grouping per parent). The `divided` nodes span groups, but can run in several shards.
+fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>], divided: &[usize]) -> Placement {
     let mut changed: Vec<Vec<String>> = Vec::with_capacity(graph.nodes.len());
     let mut placement = Placement::AllBut(Vec::new());
     for (at, node) in graph.nodes.iter().enumerate() {
@@ -509,7 +526,7 @@ fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
         }
 
         let edge = node.parents.first().map(|&parent| graph.nodes[parent].provides);
-        if edge.is_some_and(|edge| node.definition.spans_groups(edge)) {
+        if edge.is_some_and(|edge| node.definition.spans_groups(edge)) && !divided.contains(&at) {
             placement = placement.narrow(&GroupBy::default(), &above);
         }
 
@@ -517,6 +534,15 @@ fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
         changed.push(above);
     }
     placement.or_whole(task)
+}
+
+/// Whether a deadman can run in several shards. It ends its placeholder with a mark, which must reach the alerts below it. A node
+/// that regroups would drop that mark, and a barrier could send one of its own.
+fn is_divisible(graph: &Graph, groupings: &Groupings, deadman: usize) -> bool {
+    let mut below = (deadman + 1..graph.nodes.len()).filter(|node| graph.above(*node).contains(&deadman));
+    below.all(|node| {
+        groupings.of_output[node] == groupings.of_output[deadman] && graph.nodes[node].kind.name != "barrier"
+    })
 }
 
 /// The part of each point that the children of a node need. This is one field if all need the same.

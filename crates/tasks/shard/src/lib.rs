@@ -32,6 +32,7 @@ pub mod taken;
 pub mod tasks;
 pub mod timekeeper;
 pub mod translation;
+mod utilization;
 pub mod worker;
 pub mod world;
 pub mod zone;

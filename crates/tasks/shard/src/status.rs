@@ -1,9 +1,11 @@
-//! Next ticks and numbers of groups of the shards that run here, for the rest of the member.
+//! Next ticks, numbers of groups and utilization of the shards that run here, for the rest of the member.
 
+use crate::utilization::Utilization;
 use model::Time;
 use parking_lot::Mutex;
 use pipeline::{SeriesUse, Shard};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
 pub struct ShardStatuses {
@@ -21,6 +23,7 @@ struct ShardStatus {
     groups: AtomicU64,
     expired: AtomicU64,
     series: Mutex<SeriesUse>,
+    utilization: Mutex<Utilization>,
 }
 
 impl ShardStatuses {
@@ -32,6 +35,7 @@ impl ShardStatuses {
             groups: AtomicU64::new(0),
             expired: AtomicU64::new(0),
             series: Mutex::default(),
+            utilization: Mutex::new(Utilization::new(Instant::now())),
         };
 
         ShardStatuses {
@@ -70,6 +74,16 @@ impl ShardStatuses {
 
     pub fn series_use(&self, shard: u32) -> SeriesUse {
         *self.shards[shard as usize].series.lock()
+    }
+
+    /// Records that a shard has run an entry until `now`.
+    pub fn add_work(&self, shard: u32, took: Duration, now: Instant) {
+        self.shards[shard as usize].utilization.lock().add(took, now);
+    }
+
+    /// For each shard, the share of a core that it has recently used here.
+    pub fn utilizations(&self, now: Instant) -> Vec<f64> {
+        self.shards.iter().map(|status| status.utilization.lock().share(now)).collect()
     }
 
     pub fn next_due(&self) -> Time {

@@ -11,7 +11,7 @@ use crate::running::RunningShard;
 use crate::status::ShardStatuses;
 use crate::world::{World, publish};
 use parking_lot::Mutex;
-use pipeline::node::{Call, Effects};
+use pipeline::node::{Call, Effects, Request};
 use raft_log::Content;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -233,7 +233,9 @@ impl Core {
             self.weigh_tasks();
         }
 
-        self.backlog.remove_entry(shard, bytes, begun.elapsed());
+        let took = begun.elapsed();
+        self.statuses.add_work(shard, took, begun + took);
+        self.backlog.remove_entry(shard, bytes, took);
         waiting.remove(bytes);
     }
 
@@ -290,8 +292,10 @@ impl Core {
             let calls: Vec<Arc<Call>> = self.effects.calls.drain(..).map(Arc::new).collect();
             for call in &calls {
                 let Some(running) = self.shards.get_mut(&call.identity.shard) else { continue };
-                // A replay would repeat the side effect.
-                running.schedule.expedite();
+                // A replay would repeat the side effect. A census has none.
+                if call.request != Request::Census {
+                    running.schedule.expedite();
+                }
                 if call.answered {
                     running.pending_calls.add(call.clone());
                 }

@@ -96,3 +96,13 @@ fn a_report_does_not_confirm_the_alert_of_another_task_with_the_same_id() {
     story.observe("first").observe("second").until(20).observe("second");
     assert_eq!(story.until(30).got, ["30 webhook0 +a"]);
 }
+
+#[test]
+fn the_majority_closes_a_group_later_while_a_member_may_be_isolated() {
+    for (may_have_isolated_peer, closed) in [(false, "90 webhook0 -a"), (true, "150 webhook0 -a")] {
+        let mut story = Story::routed(json!({}));
+        story.level("a", Critical).until(80).level("a", Ok);
+        story.member.catalog.alerting_mut().may_have_isolated_peer = may_have_isolated_peer;
+        assert_eq!(story.until(200).got, ["30 webhook0 +a", closed]);
+    }
+}

@@ -116,7 +116,9 @@ impl World for ReplayWorld {
                 (influxdb_out::encode_response(&written), written.map_err(|refused| refused.why))
             }
             // Agent calls go through `call_agent`, and a replay never scales anything or has a rule group.
-            Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) => (Vec::new(), Ok(())),
+            Request::Scale { .. } | Request::Agent { .. } | Request::Rules(_) | Request::Census => {
+                (Vec::new(), Ok(()))
+            }
         }
     }
 

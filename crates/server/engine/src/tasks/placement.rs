@@ -3,6 +3,7 @@
 use super::previous_run::{PreviousRun, not_started};
 use crate::engine::Engine;
 use crate::error::TaskError;
+use pipeline::partition::Placement;
 use pipeline::reload::kept_placement;
 use pipeline::task::Task;
 use shard::definition::Definition;
@@ -27,8 +28,10 @@ impl Engine {
         definition.placement = None;
         let built = self.build_run(definition)?;
 
-        let ordered = built.ordered_placement();
-        let kept = before.and_then(|before| kept_placement(before, &built));
+        let may_divide_deadmen = self.catalog().has_version_5();
+        let ordered = if may_divide_deadmen { built.divided_placement() } else { built.ordered_placement() };
+        let is_confined = !may_divide_deadmen && matches!(built.placement, Placement::Whole(_));
+        let kept = before.and_then(|before| kept_placement(before, &built)).filter(|_| !is_confined);
         let placement = kept.unwrap_or_else(|| ordered.clone());
         let built = if placement == built.placement {
             built

@@ -90,7 +90,7 @@ impl TaskView {
         let build = || {
             let built = definition(&self.task, self.functions.clone()).build(&pipeline::Server::default(), 1);
             let mut task = Arc::into_inner(built.ok()?)?;
-            task.placement = task.ordered_placement();
+            task.placement = task.divided_placement();
             Some(Arc::new(task))
         };
         self.running.as_ref().or_else(|| self.built.get_or_init(build).as_ref())

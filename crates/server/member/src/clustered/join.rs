@@ -29,6 +29,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between log lines that explain why the member has not joined yet.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How long a member that is reachable again needs to begin its rejoin.
+const REJOIN_START_TIME: Duration = Duration::from_secs(10);
+
 /// How long to wait for an isolated member's backfill.
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -89,11 +92,18 @@ pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let mut last_check = QuorumCheck { at: Instant::now(), has_quorum: false };
     let mut was_frozen = false;
+    let mut peer_cut_off_at: Option<Instant> = None;
     let was_stalled = Arc::new(AtomicBool::new(false));
     loop {
         let has_quorum = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if has_quorum { None } else { lost.or_else(|| Some(Instant::now())) };
         *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
+
+        if member.is_peer_cut_off() {
+            peer_cut_off_at = Some(Instant::now());
+        }
+        let may_have_isolated_peer = peer_cut_off_at.is_some_and(|at| at.elapsed() < REJOIN_START_TIME);
+        member.replicated().set_may_have_isolated_peer(may_have_isolated_peer);
 
         // A stalled member accepts writes for as long as it can.
         let is_stalled = member.has_lost_duties();
@@ -203,6 +213,16 @@ impl Member {
             *last = QuorumCheck { at, has_quorum };
         }
         last.has_quorum
+    }
+
+    /// Whether a member that is down may be running without quorum. One whose machine refuses connections is not.
+    fn is_peer_cut_off(&self) -> bool {
+        let isolates =
+            self.host.options.isolation.as_ref().is_some_and(|isolation| isolation.after.is_some());
+        let is_cut_off = |peer: &catalog::Member| {
+            peer.status == MemberStatus::Down && peer.id != self.me() && !self.network.is_refusing(peer.id)
+        };
+        isolates && self.catalog().members().any(is_cut_off)
     }
 
     async fn awaits_backfill(&self) -> bool {

@@ -21,10 +21,11 @@ use shard::definition::Run;
 use shard::queue::Job;
 use shard::worker::Worker;
 use status::Problem;
+use status::problems::capacity;
 use status::problems::{format::warning, services};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 
@@ -67,7 +68,7 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
-/// The member's warnings about series, groups, subscriptions, receivers and files, and its [`Host::numbered_since`].
+/// The member's warnings about series, groups, busy shards, subscriptions, receivers and files, and its [`Host::numbered_since`].
 #[derive(Serialize, Deserialize)]
 pub struct GetCardinality;
 
@@ -218,6 +219,7 @@ impl Host {
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
         let name = &self.options.server.hostname;
         let mut problems = self.cardinality.problems(name);
+        problems.extend(capacity::busy_shards(name, &self.statuses.utilizations(Instant::now())));
         for problem in self.effects.influx.load().subscription_problems() {
             problems.push(Problem { what: format!("{name}: {}", problem.what), ..problem });
         }

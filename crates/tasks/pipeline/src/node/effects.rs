@@ -92,6 +92,9 @@ pub enum Request {
     Scale { resource: Resource, change: Option<(i64, i64)> },
     /// For the store of the task's rule group. Needs cluster version 5.
     Rules(RulesRequest),
+    /// Counts the groups of the calling `stats` node in all shards. The response is a [`crate::nodes::stats::Census`]. Needs
+    /// cluster version 5.
+    Census,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,14 +5,18 @@
 //! gets the same input as the node's children, counts it, and emits only on clock ticks. Neither the graph
 //! nor the statistics show an edge between the two.
 
+mod census;
 mod isolated;
+
+pub use census::Census;
 
 use crate::args::Duration;
 use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
+use crate::endpoint::EndpointRow;
 use crate::group::Group;
-use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, TimeOrder};
+use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, NodeResponse, TimeOrder};
 use crate::observation::Withheld;
 use crate::observed::Gap;
 use crate::properties;
@@ -61,7 +65,7 @@ impl Definition for Stats {
     }
 
     /// A node that has no groups yet gives a point with a count of zero. Only a shard that gets all points of
-    /// the task can know that there are none.
+    /// the task can know that by itself. A deadman may [ask the others](census).
     fn spans_groups(&self, _edge: EdgeKind) -> bool {
         true
     }
@@ -74,7 +78,7 @@ impl Definition for Stats {
     }
 }
 
-const MEASUREMENT: &str = "stats";
+pub(crate) const MEASUREMENT: &str = "stats";
 
 /// True for the points of a `stats` node. Written points have a database.
 pub(crate) fn is_count(origin: &Origin) -> bool {
@@ -100,6 +104,9 @@ pub struct PointCount {
     /// The counts since the last point, up to [`COUNTS_UNTIL_SILENT`]. The trailer has it.
     #[serde(skip)]
     counts: u8,
+    /// As of the last count of an isolated member, the group wrote to it before the isolation.
+    #[serde(skip)]
+    is_local: bool,
 }
 
 impl PointCount {
@@ -215,8 +222,8 @@ impl Node for Stats {
         let due = states.due();
         let now = cx.now;
         if due == Time::MIN {
-            // The task has just started. Only the shard that takes all its points emits.
-            if !cx.is_home() {
+            // The task has just started. Only the shards that take its points emit.
+            if !cx.is_divided() && !cx.is_home() {
                 states.set_due(Time::MAX);
                 return Vec::new();
             }
@@ -231,8 +238,31 @@ impl Node for Stats {
         let missed = now.saturating_sub(due) / self.interval;
         states.set_due(due.saturating_add(missed.saturating_add(1).saturating_mul(self.interval)));
 
-        let time = self.time_of_count(now);
-        self.points(cx, states, time).map(|run| Flow::Data(Message::Stream(run))).into_iter().collect()
+        if cx.is_divided() && self.needs_census(cx, states) {
+            census::request(cx);
+            return Vec::new();
+        }
+        self.count(cx, states, None)
+    }
+
+    /// Takes the count that has waited for a census.
+    fn on_response(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<PointCount>,
+        response: &NodeResponse,
+    ) -> Vec<Flow> {
+        let census = Census::decode(&response.bytes);
+        if states.count() == 0 && census.groups > 0 {
+            // No count of a real group reaches the nodes below in this shard, so they need a mark to end the placeholder.
+            let group = cx.spaces[cx.space_out].intern(placeholder());
+            return vec![Flow::Marks(vec![Mark::Delete { group }])];
+        }
+        self.count(cx, states, Some(census))
+    }
+
+    fn show(&self, states: &States<PointCount>) -> Vec<EndpointRow> {
+        vec![census::row(states)]
     }
 
     fn skip_gap(&self, states: &mut States<PointCount>, gap: Gap) {
@@ -271,8 +301,28 @@ impl Stats {
         gap >= self.tolerance()
     }
 
-    /// One point for each group that this member can judge, or a single zero if there are no groups.
-    fn points(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, time: Time) -> Option<Run> {
+    /// Whether the next count of a divided node depends on the other shards.
+    fn needs_census(&self, cx: &Cx<'_>, states: &mut States<PointCount>) -> bool {
+        if isolated::begin(self, cx).is_some() {
+            isolated::has_unseen_local_group(self, cx, states)
+        } else {
+            states.count() == 0 && cx.has_untagged_group()
+        }
+    }
+
+    fn count(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, census: Option<Census>) -> Vec<Flow> {
+        let run = self.points(cx, states, census);
+        run.map(|run| Flow::Data(Message::Stream(run))).into_iter().collect()
+    }
+
+    /// One point for each group that this member can judge, or a single zero if the task has no groups.
+    fn points(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<PointCount>,
+        census: Option<Census>,
+    ) -> Option<Run> {
+        let time = self.time_of_count(cx.now);
         let withheld = cx.observation.and_then(|observation| observation.withheld.get(cx.name)).copied();
         let judged = match withheld {
             Some(Withheld::TooEarly) => return None,
@@ -281,7 +331,7 @@ impl Stats {
             Some(Withheld::QueriesFail) => Vec::new(),
             None => {
                 update_reporting(states, |counts| counts + 1);
-                isolated::judged(self, cx, states)?
+                isolated::judged(self, cx, states, census)?
             }
         };
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: MEASUREMENT.into() });
@@ -305,6 +355,11 @@ impl Stats {
         }
 
         if groups.is_empty() {
+            let has_asked_all_shards = census.is_some_and(|census| census.shards >= cx.shards());
+            if cx.is_divided() && !has_asked_all_shards {
+                return None;
+            }
+
             groups.push(cx.spaces[cx.space_out].intern(placeholder()));
             tags.push(TagSet::empty());
             emitted.push(0);

@@ -354,6 +354,7 @@ impl Stage<'_> {
             identity: self.identity,
             stats: &operator.stats,
             task: &running.task.id,
+            placement: &running.task.placement,
             name: &running.task.names[node],
             effects: self.effects,
             restored: &running.restored,

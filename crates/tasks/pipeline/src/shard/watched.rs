@@ -55,7 +55,12 @@ impl Shard {
         for (deadman, _) in task.graph.deadmen() {
             let table = &mut self.spaces[running.spaces[deadman].0];
             let Some(counts) = typed::<PointCount>(&mut running.states[deadman]) else { continue };
-            for group in stopped.groups.get(&fingerprint(&task, deadman)).into_iter().flatten() {
+
+            // The new run may be divided among the shards in another way.
+            let remembered = stopped.groups.get(&fingerprint(&task, deadman)).into_iter().flatten();
+            for group in
+                remembered.filter(|group| task.placement.shard(&group.tags, self.shards) == self.number)
+            {
                 counts.get(table.intern(group.clone()));
             }
         }

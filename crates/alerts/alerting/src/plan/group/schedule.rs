@@ -9,6 +9,9 @@ use alert_types::incident::Acknowledgement;
 use model::{Name, Time};
 use routing::Integration;
 
+/// The time in which points that go to all members in turn show the majority an alert that an isolated member has seen first.
+const PEER_LEAD_MAX: Time = 60_000_000_000;
+
 impl Survey<'_> {
     /// What is due first, and when. Among those that are due together, the order below decides.
     pub fn next_due(&self, integration: &Integration) -> Option<(Time, Reason)> {
@@ -81,6 +84,12 @@ impl Survey<'_> {
             Fate::Ended(None) => Some(Time::MIN),
             Fate::Firing(_) | Fate::EndedSilently => None,
         });
+
+        // An isolated member may just have added an alert to the incident that this notification would close.
+        let closes_incident = integration.send_resolved && !self.has_firing();
+        if closes_incident && self.state.may_have_isolated_peer {
+            return times.max().map(|last| last.saturating_add(PEER_LEAD_MAX));
+        }
         times.min()
     }
 

@@ -59,6 +59,7 @@ pub(super) struct Operator {
     all: bool,
     no_recoveries: bool,
     resolve_on_expiry: bool,
+    below_stats: bool,
     isolation: Option<Arc<Isolation>>,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
@@ -186,6 +187,7 @@ impl Operator {
             no_recoveries: alert.no_recoveries,
             // An isolated member cannot distinguish a silent group from one that writes to other members.
             resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolation.is_none(),
+            below_stats: cx.below_stats,
             isolation: cx.server.isolation.clone(),
             state_changes_only: alert.state_changes_only.or(global_state_changes_only),
             topics: topics.anonymous.into_iter().chain(topics.named).map(Name::from).collect(),
@@ -222,7 +224,8 @@ impl Node for Operator {
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
-        self.forget_marked(cx, states, &marks);
+        let others = self.resolve_marked_placeholder(cx, states, &marks);
+        self.forget_marked(cx, states, &others);
         self.release_inhibited(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
     }

@@ -1,7 +1,7 @@
 //! An isolated member cannot distinguish a silent group from one that writes to other members. It judges the groups that it has seen
 //! during the isolation. It also judges those that wrote to it just before, as long as most of them still do.
 
-use super::{PointCount, Stats};
+use super::{Census, PointCount, Stats};
 use crate::node::{Cx, Isolation};
 use crate::state::States;
 use model::TagSet;
@@ -16,7 +16,7 @@ impl PointCount {
         self.emitted & !SEEN
     }
 
-    fn is_seen(&self) -> bool {
+    pub(super) fn is_seen(&self) -> bool {
         self.emitted & SEEN != 0
     }
 
@@ -27,13 +27,35 @@ impl PointCount {
     }
 }
 
-/// The groups to report in this count. `None` if the member is isolated and can judge none.
-pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>) -> Option<Vec<u32>> {
+/// The member's isolation and its first entry in this shard. `None` if the current entry is not from an isolation.
+pub(super) fn begin<'s>(stats: &'s Stats, cx: &Cx<'_>) -> Option<(&'s Isolation, u64)> {
+    let isolation = stats.isolation.as_deref()?;
+    Some((isolation, isolation.began_by(cx.identity)?))
+}
+
+/// Whether a group is judged only if most others are active. Marks the local groups for a census.
+pub(super) fn has_unseen_local_group(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>) -> bool {
+    let Some((isolation, first)) = begin(stats, cx) else { return false };
+    let mut has_unseen = false;
+    for group in wrote_before(isolation, stats.interval, cx, &states.used()) {
+        let sent = states.get(group);
+        sent.is_local = true;
+        sent.note_seen(first);
+        has_unseen |= !sent.is_seen();
+    }
+    has_unseen
+}
+
+/// The groups to report in this count. `None` if the member is isolated and can judge none. `census` has the groups of all shards,
+/// if there are several.
+pub(super) fn judged(
+    stats: &Stats,
+    cx: &Cx<'_>,
+    states: &mut States<PointCount>,
+    census: Option<Census>,
+) -> Option<Vec<u32>> {
     let mut groups = states.used();
-    let isolation = stats.isolation.as_deref();
-    let Some((isolation, first)) =
-        isolation.zip(isolation.and_then(|isolation| isolation.began_by(cx.identity)))
-    else {
+    let Some((isolation, first)) = begin(stats, cx) else {
         // A cluster that was recovered from an isolated member has its marks.
         for &group in &groups {
             if states.peek(group).is_some_and(PointCount::is_seen) {
@@ -45,7 +67,10 @@ pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>
 
     let local = wrote_before(isolation, stats.interval, cx, &groups);
     let active = local.iter().filter(|group| states.peek(**group).is_some_and(|sent| sent.entry >= first));
-    let most_are_active = active.count() * 2 > local.len();
+    let most_are_active = match census {
+        Some(census) => census.active * 2 > census.local,
+        None => active.count() * 2 > local.len(),
+    };
 
     groups.retain(|group| {
         let sent = states.get(*group);

@@ -1,7 +1,7 @@
 //! Recoveries without a point: those of groups whose TTL has expired (`.resolveOnExpiry()`), and that of a deadman's placeholder.
 
 use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, level_of};
-use crate::edge::Run;
+use crate::edge::{Mark, Run};
 use crate::group::Group;
 use crate::node::{Cx, LiveRequest, LiveSearch};
 use crate::nodes::alert::GROUP_EXPIRED;
@@ -94,6 +94,9 @@ impl Operator {
         if run.rows.is_empty() || !stats::is_count(run.rows.origins.get(0)) || self.isolation.is_some() {
             return;
         }
+        if cx.is_divided() && !cx.has_untagged_group() {
+            return;
+        }
 
         let name = run.rows.name(0).clone();
         let tags = TagSet::empty();
@@ -113,10 +116,44 @@ impl Operator {
             }
         }
 
-        let is_remembered = context.remembered.zip(own_id).is_some_and(|(all, id)| all.contains_key(&id));
+        let own = cx.spaces[cx.space_in].find(&placeholder);
+        if own.is_none_or(|own| !run.groups.contains(&own)) {
+            self.end_placeholder(cx, states, context);
+        }
+    }
+
+    /// A deadman that is divided among shards deletes its placeholder when only other shards have groups. Returns the other marks:
+    /// the placeholder keeps its state here, so that its alert ends only once.
+    pub(super) fn resolve_marked_placeholder(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        marks: &[Mark],
+    ) -> Vec<Mark> {
+        let mut others = marks.to_vec();
+        if self.below_stats
+            && cx.is_divided()
+            && let Some(group) = cx.spaces[cx.space_in].find(&stats::placeholder())
+            && marks.contains(&Mark::Delete { group })
+        {
+            others.retain(|mark| mark.group() != group);
+            let context = FeedContext::new(cx, states);
+            self.end_placeholder(cx, states, &context);
+        }
+        others
+    }
+
+    fn end_placeholder(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, context: &FeedContext<'_>) {
+        let name = Name::from(stats::MEASUREMENT);
+        let tags = TagSet::empty();
+        let subject = Subject { name: &name, task: cx.task, group: "", tags: &tags };
+        let id = self.templates.id(subject, &mut String::new()).ok();
+        let is_remembered = context.remembered.zip(id).is_some_and(|(all, id)| all.contains_key(&id));
+
+        let placeholder = stats::placeholder();
         let space = &mut cx.spaces[cx.space_in];
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
-        let Some(group) = group.filter(|group| !run.groups.contains(group)) else { return };
+        let Some(group) = group else { return };
 
         let is_settled = states.peek(group).is_some_and(|memory| memory.looked_up) || !is_remembered;
         if (level_of(states, group) != Level::Ok || !is_settled)
