@@ -58,6 +58,8 @@ pub enum Drift {
     Status,
     OnlyOld,
     OnlyNew,
+    /// A server has refused to show or compare it.
+    Unknown,
 }
 
 pub struct Difference {
@@ -73,6 +75,7 @@ impl Difference {
             Drift::Status => "status",
             Drift::OnlyOld => "only-kapacitor",
             Drift::OnlyNew => "only-farad",
+            Drift::Unknown => "unknown",
         };
         json!({"type": self.kind, "id": self.id, "kind": drift})
     }
@@ -85,6 +88,9 @@ impl fmt::Display for Difference {
             Drift::Status => "is enabled on only one server",
             Drift::OnlyOld => "exists only on Kapacitor",
             Drift::OnlyNew => "exists only on Farad",
+            Drift::Unknown => {
+                "cannot be compared: that needs Kapacitor's backup, and permission to change Farad's configuration"
+            }
         };
         write!(f, "{} {} {drift}", self.kind, escape(&self.id, Lines::One))
     }
@@ -145,10 +151,9 @@ pub fn differences(client: &Client, stored: Stored, running: &[Client]) -> Resul
 }
 
 fn compare(client: &Client, stored: Stored, running: &[Client]) -> Result<Vec<Difference>, Failure> {
-    let Stored { definitions: mut old, mut settings } = stored;
+    let Stored { definitions: mut old, settings } = stored;
     for kapacitor in running {
         old.extend(of_server(kapacitor)?);
-        settings.extend(settings_of_server(kapacitor)?);
     }
 
     let mut new = of_server(client)?;
@@ -164,28 +169,37 @@ fn compare(client: &Client, stored: Stored, running: &[Client]) -> Result<Vec<Di
     for (kind, id) in new.into_keys() {
         found.push(Difference { kind: change::name(kind), id, drift: Drift::OnlyNew });
     }
-    for id in changed_settings(client, &settings)? {
-        found.push(Difference { kind: "setting", id, drift: Drift::Content });
+
+    let setting = |id, drift| Difference { kind: "setting", id, drift };
+    match compare_settings(client, settings, running) {
+        Some(changed) => found.extend(changed.into_iter().map(|id| setting(id, Drift::Content))),
+        None => found.push(setting("overrides".to_owned(), Drift::Unknown)),
     }
     Ok(found)
 }
 
+/// `None` if they cannot be compared, which must not hide the differences of the definitions.
+fn compare_settings(client: &Client, mut settings: Vec<Setting>, running: &[Client]) -> Option<Vec<String>> {
+    for kapacitor in running {
+        settings.extend(settings_of_server(kapacitor)?);
+    }
+    changed_settings(client, &settings).ok()
+}
+
 /// The overrides of a running Kapacitor. Its API hides their secrets and mixes them with its file, so they are read from a backup.
-fn settings_of_server(kapacitor: &Client) -> Result<Vec<Setting>, Failure> {
-    let failed =
-        |error: &dyn fmt::Display| Failure::Failed(format!("cannot read Kapacitor's backup: {error}"));
-    let mut file = tempfile::NamedTempFile::new().map_err(|error| failed(&error))?;
-    kapacitor.backup()?.copy_to(&mut file).map_err(|error| failed(&error))?;
+fn settings_of_server(kapacitor: &Client) -> Option<Vec<Setting>> {
+    let mut file = tempfile::NamedTempFile::new().ok()?;
+    kapacitor.backup().ok()?.copy_to(&mut file).ok()?;
 
     // The old server may be a Farad, whose backup is no such database.
-    let Ok(bolt) = Bolt::open(file.path()) else { return Ok(Vec::new()) };
+    let Ok(bolt) = Bolt::open(file.path()) else { return Some(Vec::new()) };
     let mut stored = Stored::default();
     let read = objects::each::<kapacitor_db::Error>(&bolt, &mut |object| {
         stored.add(&object);
         Ok(())
     });
-    read.map_err(|error| failed(&error))?;
-    Ok(stored.settings)
+    read.ok()?;
+    Some(stored.settings)
 }
 
 /// The IDs of the settings that are not in effect on the cluster. It hides its secrets, so only it can compare them.

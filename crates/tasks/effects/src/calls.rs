@@ -112,7 +112,7 @@ impl Effects {
             Request::Scale { .. } => {
                 self.respond(call, true, autoscale::encode_response(&Err(why.to_owned()))).await;
             }
-            // Never rejected: their nodes bound the queue.
+            // Never rejected: they count as taking no memory.
             Request::Agent { .. } | Request::Rules(_) | Request::Census => {}
         }
     }

@@ -26,7 +26,9 @@ pub fn kept_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
 pub fn kept_placement(old: &Task, new: &Task) -> Option<Placement> {
     let mut nodes = new.graph.nodes.iter().zip(unchanged_nodes(old, new));
     let keeps_state = nodes.any(|(node, from)| from.is_some() && node.definition.is_stateful());
-    (keeps_state && old.group_placement() == new.group_placement()).then(|| old.placement.clone())
+    let stays_whole = matches!(old.placement, Placement::Whole(_)) && old.placement == new.placement;
+    (keeps_state && (stays_whole || old.group_placement() == new.group_placement()))
+        .then(|| old.placement.clone())
 }
 
 /// [`kept_nodes`] for tasks with the same placement.

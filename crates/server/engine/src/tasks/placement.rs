@@ -30,15 +30,20 @@ impl Engine {
 
         let may_divide_deadmen = self.catalog().has_version_5();
         let ordered = if may_divide_deadmen { built.divided_placement() } else { built.ordered_placement() };
-        let is_confined = !may_divide_deadmen && matches!(built.placement, Placement::Whole(_));
+
+        // Before version 5, a task that gains a deadman must give up its placement: the other members would count in one shard only.
+        let needs_one_shard = matches!(built.placement, Placement::Whole(_));
+        let is_confined = needs_one_shard && !may_divide_deadmen;
         let kept = before.and_then(|before| kept_placement(before, &built)).filter(|_| !is_confined);
         let placement = kept.unwrap_or_else(|| ordered.clone());
         let built = if placement == built.placement {
             built
         } else {
             definition.placement = Some(placement);
-            // One shard may get the groups that would have been spread over all.
-            definition.memory_max = self.host.options.task_memory_in(1).map(|limit| limit.bytes);
+            if !needs_one_shard {
+                // The placement is narrower, so one shard may get the groups that would have been spread over all.
+                definition.memory_max = self.host.options.task_memory_in(1).map(|limit| limit.bytes);
+            }
             self.build_run(definition)?
         };
         // A kept placement may also be narrower than the IDs need.

@@ -238,9 +238,12 @@ impl Node for Stats {
         let missed = now.saturating_sub(due) / self.interval;
         states.set_due(due.saturating_add(missed.saturating_add(1).saturating_mul(self.interval)));
 
-        if cx.is_divided() && self.needs_census(cx, states) {
-            census::request(cx);
-            return Vec::new();
+        if cx.is_divided() {
+            isolated::mark_local_groups(self, cx, states);
+            if self.needs_census(cx, states) {
+                census::request(cx);
+                return Vec::new();
+            }
         }
         self.count(cx, states, None)
     }
@@ -253,7 +256,15 @@ impl Node for Stats {
         response: &NodeResponse,
     ) -> Vec<Flow> {
         let census = Census::decode(&response.bytes);
-        if states.count() == 0 && census.groups > 0 {
+        if isolated::current_isolation(self, cx).is_some() {
+            return self.count(cx, states, Some(census));
+        }
+
+        if states.count() > 0 {
+            // A group has arrived meanwhile. Its counts are taken on time, by ticks.
+            return Vec::new();
+        }
+        if census.groups > 0 {
             // No count of a real group reaches the nodes below in this shard, so they need a mark to end the placeholder.
             let group = cx.spaces[cx.space_out].intern(placeholder());
             return vec![Flow::Marks(vec![Mark::Delete { group }])];
@@ -302,9 +313,10 @@ impl Stats {
     }
 
     /// Whether the next count of a divided node depends on the other shards.
-    fn needs_census(&self, cx: &Cx<'_>, states: &mut States<PointCount>) -> bool {
-        if isolated::begin(self, cx).is_some() {
-            isolated::has_unseen_local_group(self, cx, states)
+    fn needs_census(&self, cx: &Cx<'_>, states: &States<PointCount>) -> bool {
+        if isolated::current_isolation(self, cx).is_some() {
+            // Such a group is judged only if most others are active.
+            states.iter().any(|(_, count)| count.is_local && !count.is_seen())
         } else {
             states.count() == 0 && cx.has_untagged_group()
         }

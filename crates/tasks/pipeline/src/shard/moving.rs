@@ -2,9 +2,11 @@
 
 use super::Shard;
 use crate::group::GroupTable;
+use crate::observation::StoppedTask;
 use crate::reshard::AnyTargets;
 use crate::state::AnyStates;
 use model::{Name, Time};
+use std::collections::BTreeMap;
 
 impl Shard {
     /// Moves all tasks into `shards`, which must be saved and loaded before they run. A group without a record of its last
@@ -16,7 +18,14 @@ impl Shard {
         if let Some(own) = &self.observation {
             for shard in shards.iter_mut() {
                 let observation = shard.observation.get_or_insert_default();
-                observation.stopped.extend(own.stopped.clone());
+                for (task, stopped) in &own.stopped {
+                    let merged = observation.stopped.entry(task.clone());
+                    let merged =
+                        merged.or_insert_with(|| StoppedTask { at: stopped.at, groups: BTreeMap::new() });
+                    for (deadman, groups) in &stopped.groups {
+                        merged.groups.entry(*deadman).or_default().extend(groups.clone());
+                    }
+                }
                 for (task, scaled) in &own.scaled {
                     let merged = observation.scaled.entry(task.clone());
                     let merged =

@@ -6,7 +6,7 @@ use super::observed::typed;
 use crate::nodes::autoscale::{Autoscale, Memory};
 use crate::observation::ScaledResources;
 use crate::task::Task;
-use model::Time;
+use model::{TagSet, Time};
 
 /// Nanoseconds after which a task that has not started again is assumed to be deleted.
 const STOPPED_MAX: i64 = 31 * 86_400_000_000_000;
@@ -45,7 +45,8 @@ impl Shard {
         for (node, autoscale) in autoscale_nodes(&task) {
             let Some(states) = typed::<Memory>(&mut running.states[node]) else { continue };
             for (resource, count) in &scaled.resources {
-                if autoscale.scales(resource) {
+                let tags = TagSet::new([(&*autoscale.name_tag, &*resource.name)]);
+                if autoscale.scales(resource) && task.placement.shard(&tags, self.shards) == self.number {
                     states.get(0).recall(&resource.name, *count, now);
                 }
             }

@@ -397,6 +397,9 @@ impl Shard {
             self.withhold_counts(at, clock);
             self.walk(at, Cause::Tick, clock, &mut identity, effects);
         }
+        if let Some(observation) = &mut self.observation {
+            observation.withheld.clear();
+        }
 
         if let Some(idle) = idle {
             self.end_longer_idle(clock, idle);

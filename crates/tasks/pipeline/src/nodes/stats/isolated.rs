@@ -28,22 +28,19 @@ impl PointCount {
 }
 
 /// The member's isolation and its first entry in this shard. `None` if the current entry is not from an isolation.
-pub(super) fn begin<'s>(stats: &'s Stats, cx: &Cx<'_>) -> Option<(&'s Isolation, u64)> {
+pub(super) fn current_isolation<'s>(stats: &'s Stats, cx: &Cx<'_>) -> Option<(&'s Isolation, u64)> {
     let isolation = stats.isolation.as_deref()?;
     Some((isolation, isolation.began_by(cx.identity)?))
 }
 
-/// Whether a group is judged only if most others are active. Marks the local groups for a census.
-pub(super) fn has_unseen_local_group(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>) -> bool {
-    let Some((isolation, first)) = begin(stats, cx) else { return false };
-    let mut has_unseen = false;
+/// Marks the groups that wrote to this member before its isolation, for a census.
+pub(super) fn mark_local_groups(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>) {
+    let Some((isolation, first)) = current_isolation(stats, cx) else { return };
     for group in wrote_before(isolation, stats.interval, cx, &states.used()) {
         let sent = states.get(group);
         sent.is_local = true;
         sent.note_seen(first);
-        has_unseen |= !sent.is_seen();
     }
-    has_unseen
 }
 
 /// The groups to report in this count. `None` if the member is isolated and can judge none. `census` has the groups of all shards,
@@ -55,7 +52,7 @@ pub(super) fn judged(
     census: Option<Census>,
 ) -> Option<Vec<u32>> {
     let mut groups = states.used();
-    let Some((isolation, first)) = begin(stats, cx) else {
+    let Some((isolation, first)) = current_isolation(stats, cx) else {
         // A cluster that was recovered from an isolated member has its marks.
         for &group in &groups {
             if states.peek(group).is_some_and(PointCount::is_seen) {
