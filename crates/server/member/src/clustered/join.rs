@@ -29,9 +29,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between log lines that explain why the member has not joined yet.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How long a member that is reachable again needs to begin its rejoin.
-const REJOIN_START_TIME: Duration = Duration::from_secs(10);
-
 /// How long to wait for an isolated member's backfill.
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -92,18 +89,11 @@ pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let mut last_check = QuorumCheck { at: Instant::now(), has_quorum: false };
     let mut was_frozen = false;
-    let mut peer_cut_off_at: Option<Instant> = None;
     let was_stalled = Arc::new(AtomicBool::new(false));
     loop {
         let has_quorum = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if has_quorum { None } else { lost.or_else(|| Some(Instant::now())) };
         *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
-
-        if member.is_peer_cut_off() {
-            peer_cut_off_at = Some(Instant::now());
-        }
-        let may_have_isolated_peer = peer_cut_off_at.is_some_and(|at| at.elapsed() < REJOIN_START_TIME);
-        member.replicated().set_may_have_isolated_peer(may_have_isolated_peer);
 
         // A stalled member accepts writes for as long as it can.
         let is_stalled = member.has_lost_duties();
@@ -134,6 +124,16 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         limits::pulse(if current && has_quorum { STATUS_POLL_INTERVAL } else { STATUS_POLL_INTERVAL / 2 })
             .await;
         was_frozen = slept.elapsed() >= LEADERLESS_TIMEOUT;
+    }
+}
+
+/// Tells the planner whether another member may be notifying in isolation: from when it is cut off until it has rejoined.
+pub async fn monitor_isolated_peers(member: Arc<Member>) {
+    let mut is_suspected = false;
+    loop {
+        is_suspected = member.is_peer_cut_off() || (is_suspected && member.awaits_backfill().await);
+        member.replicated().set_may_have_isolated_peer(is_suspected);
+        limits::pulse(STATUS_POLL_INTERVAL).await;
     }
 }
 

@@ -51,6 +51,7 @@ impl Membership for Member {
         host.spawn(duties::reassign(self.clone()));
         host.spawn(compaction::run(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));
+        host.spawn(join::monitor_isolated_peers(self.clone()));
         Ok(())
     }
 
