@@ -44,6 +44,7 @@ pub mod recent;
 pub mod reload;
 mod repeated;
 pub mod reshard;
+mod resource;
 mod restored;
 pub mod rowshape;
 pub mod rowwise;

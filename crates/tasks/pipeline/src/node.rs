@@ -27,9 +27,9 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use crate::resource::{Platform, Resource};
 pub use effects::{
-    Call, Effects, Influx, Log, LogLevel, NodeResponse, Platform, Request, Resource, RulesRequest, ToAgent,
-    Write,
+    Call, Effects, Influx, Log, LogLevel, NodeResponse, Request, RulesRequest, ToAgent, Write,
 };
 pub use server::{Endpoint, Isolation, Server};
 

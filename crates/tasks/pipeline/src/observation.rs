@@ -1,7 +1,7 @@
 //! What a shard remembers of stopped tasks, retired hosts and failing queries.
 
 use crate::group::Group;
-use crate::node::Resource;
+use crate::resource::Resource;
 use model::{Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
