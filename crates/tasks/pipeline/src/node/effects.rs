@@ -6,7 +6,6 @@ use crate::resource::Resource;
 use model::{Event, Identity, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use std::fmt;
 use std::sync::Arc;
 
 /// Requests for side effects, in the order in which they were made.
