@@ -250,12 +250,17 @@ impl Task {
         let deadmen = self.graph.deadmen().map(|(node, _)| node);
         let divided: Vec<usize> =
             deadmen.filter(|node| is_divisible(&self.graph, &groupings, *node)).collect();
-        placement(&self.id, &self.graph, &groupings.of_parents, &divided)
+
+        // A node may compile its lambdas to find out whether it has state.
+        tick::re2::sharing(|| placement(&self.id, &self.graph, &groupings.of_parents, &divided))
     }
 
     /// Like [`Self::ordered_placement`], but a deadman does not confine the task to one shard. That needs cluster version 5, and
     /// a server that responds to [`Request::Census`](crate::node::Request::Census).
     pub fn divided_placement(&self) -> Placement {
+        if self.graph.deadmen().next().is_none() {
+            return self.ordered_placement();
+        }
         self.ordered(self.group_placement())
     }
 
