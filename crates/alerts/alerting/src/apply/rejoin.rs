@@ -435,14 +435,13 @@ impl Alerting {
         }
 
         self.rejoins.unconfirmed.retain(|_, _| false);
-        let closed = self
-            .log
-            .entries()
-            .iter()
-            .filter(|(_, entry)| entry.listing.is_some() && entry.listed().is_empty());
+        let merged_groups = self.log.entries().iter().filter(|(_, entry)| {
+            let is_merged = entry.sent.is_some_and(|sent| sent.isolated);
+            entry.listing.is_some() && (is_merged || entry.listed().is_empty())
+        });
 
         let keys = alerts.iter().flat_map(|((topic, id), _)| self.log.keys(topic, id));
-        for key in keys.chain(closed.map(|(key, _)| key.clone())).collect::<Vec<_>>() {
+        for key in keys.chain(merged_groups.map(|(key, _)| key.clone())).collect::<Vec<_>>() {
             // A new owner must not doubt the recoveries that backfilled points have just reproduced.
             if self.log.get(&key).listing.is_some() {
                 self.log.note_pruned(key.receiver, self.revision);

@@ -153,7 +153,9 @@ impl Candidate<'_> {
         let entry = state.log.get(group);
         let may_be_pruned =
             self.end.is_some_and(|end| state.log.receivers()[&group.receiver].pruned >= end.revision);
-        let is_merged = entry.sent.is_some_and(|sent| sent.isolated);
+        // A merge accounts only for the alerts that the rejoining member knows of.
+        let is_merged = entry.sent.is_some_and(|sent| sent.isolated)
+            && state.rejoins.get(&self.key.topic, &self.key.id).is_some();
         let is_listed = entry.listed_alert(fingerprint).is_some();
 
         !(may_be_pruned || is_merged || is_listed)

@@ -1,7 +1,8 @@
 //! Merges in which the log's order differs from what the isolated member knew, or from the order of arrival, and the
 //! evidence on which a partial view pages.
 
-use super::Story;
+use super::{SECOND, Story};
+use crate::common::owner::Owner;
 use alerting::view::PartialView;
 use catalog::Command;
 use model::Level::{Critical, Ok, Warning};
@@ -99,10 +100,38 @@ fn a_report_does_not_confirm_the_alert_of_another_task_with_the_same_id() {
 
 #[test]
 fn the_majority_closes_a_group_later_while_a_member_may_be_isolated() {
-    for (may_have_isolated_peer, closed) in [(false, "90 webhook0 -a"), (true, "150 webhook0 -a")] {
+    for (may_have_isolated_peer, closed) in [(false, "90 webhook0 -a"), (true, "140 webhook0 -a")] {
         let mut story = Story::routed(json!({}));
         story.level("a", Critical).until(80).level("a", Ok);
         story.member.catalog.alerting_mut().may_have_isolated_peer = may_have_isolated_peer;
         assert_eq!(story.until(200).got, ["30 webhook0 +a", closed]);
     }
+}
+
+#[test]
+fn the_later_closing_of_a_group_does_not_delay_its_next_alert() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(80).level("a", Ok);
+    story.member.catalog.alerting_mut().may_have_isolated_peer = true;
+    story.until(100);
+
+    let command = story.publication("b", Critical, |_| ());
+    story.member.apply(&command).unwrap();
+    story.member.inputs.append(story.member.catalog.take_plan_inputs());
+    assert_eq!(story.until(130).got, ["30 webhook0 +a", "120 webhook0 -a +b"], "the next flush is at 150");
+}
+
+#[test]
+fn a_new_owner_resolves_an_unrecorded_alert_that_the_merged_member_never_saw() {
+    let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(json!({ "repeat_interval": "4h" })));
+    let fork = cluster.member.index;
+    assert_eq!(isolated.level("a", Critical).until(40).got, ["30 webhook0 +a"]);
+
+    cluster.level("b", Critical).now = 40 * SECOND;
+    cluster.owner.plan(&mut cluster.member, cluster.now);
+    assert_eq!(cluster.owner.deliveries(&cluster.member).len(), 1);
+
+    cluster.owner = Owner::new(3);
+    cluster.level("b", Ok).merge(&isolated, fork).level("a", Critical).until(50).end_rejoin();
+    assert_eq!(cluster.until(300).got, ["90 webhook0 +a -b"]);
 }

@@ -22,9 +22,9 @@ impl Survey<'_> {
             candidates.push((self.flush_after(ready), Reason::Firing));
         }
 
-        if let Some(ready) = self.first_recovery(integration) {
+        if let Some(due) = self.next_recovery(integration) {
             let reason = if integration.send_resolved { Reason::Resolved } else { Reason::Unwanted };
-            candidates.push((self.flush_after(ready), reason));
+            candidates.push((due, reason));
         }
 
         if let Some(ready) = self.next_reminder() {
@@ -72,7 +72,7 @@ impl Survey<'_> {
         self.state.mode().is_isolated() && listed.alert.starts < current.alert.starts()
     }
 
-    fn first_recovery(&self, integration: &Integration) -> Option<Time> {
+    fn next_recovery(&self, integration: &Integration) -> Option<Time> {
         // As in Alertmanager, an alert that flaps beside a firing one is not new to a receiver that gets no recoveries. It must
         // therefore stay in the log.
         if !integration.send_resolved && self.has_unheld() && self.is_prometheus() {
@@ -85,12 +85,14 @@ impl Survey<'_> {
             Fate::Firing(_) | Fate::EndedSilently => None,
         });
 
+        let flush = self.flush_after(times.clone().min()?);
+
         // An isolated member may just have added an alert to the incident that this notification would close.
         let closes_incident = integration.send_resolved && !self.has_firing();
         if closes_incident && self.state.may_have_isolated_peer {
-            return times.max().map(|last| last.saturating_add(PEER_LEAD_MAX));
+            return Some(flush.max(times.max()?.saturating_add(PEER_LEAD_MAX)));
         }
-        times.min()
+        Some(flush)
     }
 
     fn next_reminder(&self) -> Option<Time> {
