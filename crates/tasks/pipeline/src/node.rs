@@ -739,4 +739,12 @@ impl Cx<'_> {
         self.identity.sequence += 1;
         identity
     }
+
+    /// Requests a [`Call`]. Returns its index and sequence, which its response repeats if it is `answered`.
+    pub fn call(&mut self, request: Request, answered: bool) -> (u64, u32) {
+        let identity = self.next_identity();
+        let (task, node) = (self.task.clone(), self.name.clone());
+        self.effects.calls.push(Call { identity, task, node, quiet: self.quiet, answered, request });
+        (identity.index, identity.sequence)
+    }
 }

@@ -7,9 +7,7 @@ mod row;
 use crate::args::Duration;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{
-    AnyNode, Build, Call, Cx, Definition, Kind, Node, NodeResponse, Request, Server, TimeOrder,
-};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, NodeResponse, Request, Server, TimeOrder};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
@@ -227,13 +225,7 @@ impl Post {
             }
         };
 
-        let identity = cx.next_identity();
-        let task = cx.task.clone();
-        let node = cx.name.clone();
-        let quiet = cx.quiet;
-        let answered = self.wants_response;
-        cx.effects.calls.push(Call { identity, task, node, quiet, answered, request });
-        Some((identity.index, identity.sequence))
+        Some(cx.call(request, self.wants_response))
     }
 }
 

@@ -6,7 +6,7 @@
 use crate::args::Duration;
 use crate::edge::{Flow, Message};
 use crate::lines;
-use crate::node::{AnyNode, Build, Call, Cx, Definition, Influx, Kind, Node, NodeResponse, Request};
+use crate::node::{AnyNode, Build, Cx, Definition, Influx, Kind, Node, NodeResponse, Request};
 use crate::properties;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
@@ -379,16 +379,7 @@ impl Operator {
 
     /// Requests a call. Returns its index and sequence.
     fn call(&self, cx: &mut Cx<'_>, what: Influx, wants_response: bool) -> (u64, u32) {
-        let identity = cx.next_identity();
-        cx.effects.calls.push(Call {
-            identity,
-            task: cx.task.clone(),
-            node: cx.name.clone(),
-            quiet: cx.quiet,
-            answered: wants_response,
-            request: Request::Influx { cluster: self.node.cluster.clone(), what },
-        });
-        (identity.index, identity.sequence)
+        cx.call(Request::Influx { cluster: self.node.cluster.clone(), what }, wants_response)
     }
 }
 

@@ -16,7 +16,7 @@ use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::endpoint::EndpointRow;
 use crate::group::Group;
-use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, NodeResponse, TimeOrder};
+use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, NodeResponse, Request, TimeOrder};
 use crate::observation::Withheld;
 use crate::observed::Gap;
 use crate::properties;
@@ -241,7 +241,7 @@ impl Node for Stats {
         if cx.is_divided() {
             isolated::mark_local_groups(self, cx, states);
             if self.needs_census(cx, states) {
-                census::request(cx);
+                cx.call(Request::Census, true);
                 return Vec::new();
             }
         }

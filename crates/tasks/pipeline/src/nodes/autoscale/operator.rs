@@ -4,7 +4,7 @@ use super::Autoscale;
 use super::decision::{Decision, History, Limits, decide};
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{Call, Cx, Node, NodeResponse, Request};
+use crate::node::{Cx, Node, NodeResponse, Request};
 use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
 use crate::reasons::NodeError;
@@ -287,16 +287,8 @@ impl Operator {
                 }
             };
 
-            let identity = cx.next_identity();
-            known.call = Some(PendingCall { id: (identity.index, identity.sequence), change });
-            cx.effects.calls.push(Call {
-                identity,
-                task: cx.task.clone(),
-                node: cx.name.clone(),
-                quiet: cx.quiet,
-                answered: true,
-                request: Request::Scale { resource: self.node.resource_named(name), change },
-            });
+            let request = Request::Scale { resource: self.node.resource_named(name), change };
+            known.call = Some(PendingCall { id: cx.call(request, true), change });
         }
     }
 

@@ -5,7 +5,7 @@ use super::response::{End, Part, RECORDED, RecordedBatch, Series};
 use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
 use crate::node::needs::PastRuns;
-use crate::node::{Call, Cx, Influx, Node, NodeResponse, Request};
+use crate::node::{Cx, Influx, Node, NodeResponse, Request};
 use crate::observed::Gap;
 use crate::reasons::NodeError;
 use crate::state::{States, Trailer};
@@ -74,16 +74,8 @@ impl<Q: QueryTemplate> Runner<Q> {
 
     fn start_run(&self, cx: &mut Cx<'_>, run: Time) -> Run {
         let stop = run.saturating_sub(self.offset);
-        let identity = cx.next_identity();
-        cx.effects.calls.push(Call {
-            identity,
-            task: cx.task.clone(),
-            node: cx.name.clone(),
-            quiet: cx.quiet,
-            answered: true,
-            request: Request::Influx { cluster: self.cluster.clone(), what: self.question.at(stop) },
-        });
-        Run { call: (identity.index, identity.sequence), stop, series: Vec::new() }
+        let request = Request::Influx { cluster: self.cluster.clone(), what: self.question.at(stop) };
+        Run { call: cx.call(request, true), stop, series: Vec::new() }
     }
 
     /// `time` returns the time of a batch from that of its last point.

@@ -6,7 +6,7 @@ use super::{alert_id, series};
 use crate::edge::{Flow, Mark, Message};
 use crate::group::Group;
 use crate::logfmt::pair;
-use crate::node::{Call, Cx, LiveRequest, Node, NodeResponse, Request, RulesRequest};
+use crate::node::{Cx, LiveRequest, Node, NodeResponse, Request, RulesRequest};
 use crate::nodes::query::schedule::Schedule;
 use crate::observed::Gap;
 use crate::reasons::NodeError;
@@ -188,16 +188,8 @@ fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) {
 
 /// Returns the index and the sequence of the call.
 fn call(cx: &mut Cx<'_>, request: RulesRequest) -> (u64, u32) {
-    let identity = cx.next_identity();
-    cx.effects.calls.push(Call {
-        identity,
-        task: cx.task.clone(),
-        node: cx.name.clone(),
-        quiet: cx.quiet,
-        answered: matches!(request, RulesRequest::Evaluate { .. }),
-        request: Request::Rules(request),
-    });
-    (identity.index, identity.sequence)
+    let answered = matches!(request, RulesRequest::Evaluate { .. });
+    cx.call(Request::Rules(request), answered)
 }
 
 /// It does not count against the node's health, because one store that is down would make every group a failing task.

@@ -3,7 +3,6 @@
 
 use super::PointCount;
 use crate::endpoint::EndpointRow;
-use crate::node::{Call, Cx, Request};
 use crate::state::States;
 use model::{Row, TagSet, Value};
 use serde::{Deserialize, Serialize};
@@ -60,16 +59,4 @@ pub(super) fn row(states: &States<PointCount>) -> EndpointRow {
         values: vec![counts.map(|count| Some(Value::Int(count as i64))).into()],
     };
     EndpointRow { since: (0, 0), row: Some(row.into()) }
-}
-
-pub(super) fn request(cx: &mut Cx<'_>) {
-    let identity = cx.next_identity();
-    cx.effects.calls.push(Call {
-        identity,
-        task: cx.task.clone(),
-        node: cx.name.clone(),
-        quiet: cx.quiet,
-        answered: true,
-        request: Request::Census,
-    });
 }

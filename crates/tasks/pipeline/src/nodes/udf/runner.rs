@@ -4,7 +4,7 @@ use super::convert::{self, Input};
 use super::response::{End, Failure, Part};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::memory::end_task;
-use crate::node::{Call, Cx, Node, NodeResponse, Request, ToAgent};
+use crate::node::{Cx, Node, NodeResponse, Request, ToAgent};
 use crate::reasons::NodeError;
 use crate::state::States;
 use model::{Time, Value};
@@ -207,15 +207,7 @@ impl Runner {
 
     /// Requests a call. Returns its index and sequence.
     fn call(&self, cx: &mut Cx<'_>, what: ToAgent) -> (u64, u32) {
-        let identity = cx.next_identity();
-        cx.effects.calls.push(Call {
-            identity,
-            task: cx.task.clone(),
-            node: cx.name.clone(),
-            quiet: cx.quiet,
-            answered: matches!(what, ToAgent::Start { .. }),
-            request: Request::Agent { function: self.function.clone(), what },
-        });
-        (identity.index, identity.sequence)
+        let answered = matches!(what, ToAgent::Start { .. });
+        cx.call(Request::Agent { function: self.function.clone(), what }, answered)
     }
 }
