@@ -208,7 +208,7 @@ impl View {
         let rows = here.map_or_else(|| run.rows.clone(), |here| run.rows.gather(&here));
 
         let arrived = rows.len();
-        let (rows, failed) = self.filter_rows(&rows, at);
+        let (rows, failed) = self.filter_rows(rows, at);
         Selection { rows, arrived: arrived as u64, failed, groups: Vec::new() }
     }
 
@@ -221,12 +221,12 @@ impl View {
         let is_all = candidates.rows.len() == run.rows.len();
         let rows = if is_all { run.rows.clone() } else { run.rows.gather(&candidates.rows) };
         let is_decided = self.is_tags_only && candidates.has_tags;
-        let (rows, failed) = if is_decided { (rows, (0, None)) } else { self.filter_rows(&rows, at) };
+        let (rows, failed) = if is_decided { (rows, (0, None)) } else { self.filter_rows(rows, at) };
         Selection { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
     }
 
-    fn filter_rows(&mut self, rows: &Rows, at: &ViewContext<'_>) -> (Rows, (u64, Option<NodeError>)) {
-        let Some(filter) = self.filter.clone() else { return (rows.clone(), (0, None)) };
+    fn filter_rows(&mut self, rows: Rows, at: &ViewContext<'_>) -> (Rows, (u64, Option<NodeError>)) {
+        let Some(filter) = self.filter.clone() else { return (rows, (0, None)) };
         let TagColumn::Series(series) = &rows.tags else { unreachable!("a source run has series") };
 
         // A field with the name of a tag makes the reference ambiguous. Then the filter runs on each row.
@@ -248,10 +248,10 @@ impl View {
 
         let mut failed = (0, None);
         if depends {
-            (keep, failed) = filter_by_row(&filter, rows, at, &mut self.binding);
+            (keep, failed) = filter_by_row(&filter, &rows, at, &mut self.binding);
         }
 
-        let kept = if keep.len() == rows.len() { rows.clone() } else { rows.gather(&keep) };
+        let kept = if keep.len() == rows.len() { rows } else { rows.gather(&keep) };
         (kept, failed)
     }
 }
