@@ -311,6 +311,8 @@ fn the_switch_from_prometheus_repeats_no_page() {
     until("Farad's alert", || firing(&new) == 1);
     guide.step("compare", false);
     guide.mentioned("kapacitor rules list");
+
+    // The comparison has lasted longer than `group_interval`, so the alert counts as sent.
     guide.step("trial end", true);
     assert_eq!(guide.steps.next(), None);
     drop(alertmanager);

@@ -5,7 +5,7 @@ use crate::ctl::drift::{self, Difference, Stored};
 use crate::ctl::session::{Failure, Session};
 use crate::ctl::{predecessor, prometheus};
 use api_types::{ForeignTopic, NewEvent, NewEventState};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use kapacitor_db::bolt::Bolt;
 use kapacitor_db::objects::{self, Object};
 use serde_json::{Value, json};
@@ -87,17 +87,33 @@ impl Predecessors {
 /// The alerts that fire on Prometheus and here. Adds the IDs of those that fire only there to `untaken`.
 fn rule_alerts([old, new]: [&Client; 2], untaken: &mut Vec<String>) -> Result<ForeignTopic, Failure> {
     let own = prometheus::firing(new)?;
+    let rules = prometheus::alerting_rules(old)?;
     let mut events = Vec::new();
-    for labels in prometheus::firing(old)?.keys() {
+    for (labels, theirs) in &prometheus::firing(old)? {
         match own.get(labels) {
             Some(alert) => {
-                let state = json!({"level": alert["level"], "time": alert["activeAt"]});
+                let state =
+                    json!({"level": alert["level"], "time": firing_since(theirs, &rules).to_string()});
                 events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
             }
             None => untaken.push(prometheus_rules::alert_id(labels)),
         }
     }
     Ok(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events })
+}
+
+/// The latest time at which an alert of Prometheus can have begun to fire: the first evaluation after its rule's `for`.
+fn firing_since(alert: &Value, rules: &[(Value, f64)]) -> Timestamp {
+    let pending_seconds = |(rule, interval): &(Value, f64)| {
+        let seconds = rule["duration"].as_f64().filter(|seconds| *seconds > 0.0)?;
+        (rule["name"] == alert["labels"]["alertname"]).then_some(seconds + interval)
+    };
+    let pending = rules.iter().filter_map(pending_seconds).fold(0.0, f64::max);
+
+    let active: Option<Timestamp> = alert["activeAt"].as_str().and_then(|text| text.parse().ok());
+    let since =
+        active.and_then(|active| active.checked_add(SignedDuration::try_from_secs_f64(pending).ok()?).ok());
+    since.unwrap_or(Timestamp::MAX).min(Timestamp::now())
 }
 
 fn firing_topic(topic: String, events: &[Value]) -> ForeignTopic {

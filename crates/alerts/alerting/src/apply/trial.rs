@@ -5,7 +5,7 @@ use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
 use crate::subscription::DeliveryMode;
-use crate::{Alert, AlertKey, Alerting};
+use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::{DeliveryId, EventKey, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -70,10 +70,17 @@ impl Alerting {
             self.list_ended(key, *level);
         }
 
+        let of_prometheus = shown.iter().filter(|(topic, _)| **topic == *prometheus_rules::TOPIC);
+        let firing_since: BTreeMap<&str, Time> = of_prometheus
+            .filter(|_| self.has_version_5)
+            .map(|(_, state)| (state.id.as_str(), state.time))
+            .collect();
+
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
             if matches!(subscription.mode, DeliveryMode::Routed { .. }) {
                 self.keep_listed(receiver, &levels);
+                self.doubt_unsent(receiver, &firing_since);
             } else if matches!(subscription.handler.role, Role::Deliver) {
                 self.assume_levels(receiver, &subscription.topic.clone(), &levels);
             }
@@ -186,6 +193,34 @@ impl Alerting {
                 }
             });
             self.tidy(&key);
+        }
+    }
+
+    /// Prometheus shows which alerts fire, but not which of them Alertmanager has sent. Those that are silenced, or may still
+    /// wait for their group's next flush, are therefore sent as if they were new.
+    fn doubt_unsent(&mut self, receiver: ReceiverId, firing_since: &BTreeMap<&str, Time>) {
+        let mut unsent = Vec::new();
+        for (key, entry) in self.log.of_receiver(receiver) {
+            let Some(listing) = &entry.listing else { continue };
+            let flush_delay = listing.timing.wait.max(listing.timing.interval);
+
+            for (at, (_, listed)) in listing.alerts.iter().enumerate() {
+                let Some(since) = firing_since.get(&*listed.key.id) else { continue };
+                let hold = |alert| self.hold(HoldScope::GroupPlan, &listed.key.topic, alert, self.clock);
+                let is_silenced =
+                    matches!(self.topics.by_key(&listed.key).and_then(hold), Some(Hold::Silenced(_)));
+                if is_silenced || self.clock <= since.saturating_add(flush_delay) {
+                    unsent.push((key.clone(), at));
+                }
+            }
+        }
+
+        for (key, at) in unsent {
+            self.log.edit(&key, |entry| {
+                let Some(listing) = &mut entry.listing else { return };
+                listing.alerts[at].1.is_confirmed = false;
+                entry.sent = None;
+            });
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::{SECOND, Story, spec};
 use crate::common::{Member, event};
 use catalog::Command;
+use model::EventState;
 use model::Level::{self, Critical, Ok};
 use serde_json::json;
 
@@ -132,4 +133,30 @@ fn what_an_isolated_member_has_withheld_after_the_end_is_sent() {
         .apply(Command::MergeIsolation { member: 1, fork, reports, now: 0 })
         .level("a", Critical);
     assert_eq!(cluster.apply(Command::EndRejoin { member: 1, now: 0, limits }).until(50).got, ["10 h +a"]);
+}
+
+#[test]
+fn an_alert_of_prometheus_is_sent_if_alertmanager_may_not_have_sent_it() {
+    for (firing_since, is_silenced, expected) in
+        [(0, false, &[][..]), (150, false, &["210 webhook0 +a"]), (0, true, &["330 webhook0 +a"])]
+    {
+        let mut story = in_trial("route");
+        story.set_route(json!({ "repeat_interval": "1d" }));
+        story.report("a", Critical, |event| {
+            event.topics = vec![prometheus_rules::TOPIC.into()];
+            event.node = prometheus_rules::NODE_STEM.into();
+        });
+        assert_eq!(story.until(200).got, ["30 webhook0 +a"]);
+        if is_silenced {
+            story.silence("host=a", 100);
+        }
+
+        let state =
+            EventState { time: firing_since * SECOND, ..event(0, 0, &[], "a", Critical).state.clone() };
+        story.apply(Command::EndTrial {
+            shown: vec![(prometheus_rules::TOPIC.into(), state)],
+            now: story.now,
+        });
+        assert_eq!(story.until(1000).got[1..], *expected, "{firing_since} {is_silenced}");
+    }
 }
