@@ -122,6 +122,14 @@ impl Definition {
         request != self.request
     }
 
+    /// The text of a server's definition for a terminal, without the values that its file has as secrets.
+    pub fn shown_beside(&self, in_file: &Definition) -> String {
+        let (Some(own), Some(of_file)) = (&self.shown, &in_file.shown) else { return self.shown_text() };
+        let mut shown = Value::clone(own);
+        hide(&mut shown, of_file);
+        shown.as_object().map_or_else(String::new, |shown| text(self.kind, shown))
+    }
+
     /// Takes the default urgency out of a server's routing tree if the file has none, because applying that file keeps it.
     pub fn hide_inherited_urgency(&mut self, in_file: &Definition) {
         if !in_file.request.contains_key(Routes::URGENCY_KEY) {

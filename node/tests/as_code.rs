@@ -125,6 +125,11 @@ fn a_changed_secret_is_applied_and_never_printed() {
     );
     assert_eq!(apply("s3cret-2"), "nothing to change\n");
 
+    // The server shows the path of this URL.
+    site.save("in/handlers/p.yaml", "{topic: t, id: p, kind: post, secrets: {url: {env: KEY}}}");
+    apply("http://localhost/s3cret-1");
+    assert!(apply("http://localhost/s3cret-2").contains("changed handler t/p"));
+
     // Checking the files needs neither secret.
     std::fs::remove_file(site.path("key")).unwrap();
     assert_eq!(site.kapacitor(&["vet", "-pedantic", &site.path("in").display().to_string()]), "");

@@ -64,12 +64,12 @@ impl Change {
     /// The difference as `diff -u` prints it.
     pub fn difference(&self, colored: bool) -> String {
         let nothing = || ("/dev/null".to_owned(), String::new());
-        let on_server = |old: &Definition| (format!("server/{}", old.path), old.shown_text());
+        let server_path = |old: &Definition| format!("server/{}", old.path);
         let in_file = |new: &Definition| (new.path.clone(), new.shown_text());
         let ((old_path, old), (new_path, new)) = match self {
             Change::Create(new) => (nothing(), in_file(new)),
-            Change::Update(old, new) => (on_server(old), in_file(new)),
-            Change::Delete(old) => (on_server(old), nothing()),
+            Change::Update(old, new) => ((server_path(old), old.shown_beside(new)), in_file(new)),
+            Change::Delete(old) => ((server_path(old), old.shown_text()), nothing()),
         };
 
         let difference = if old == new {
