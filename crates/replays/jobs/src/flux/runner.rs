@@ -61,8 +61,8 @@ struct Runner {
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
     active_runs: JoinSet<()>,
-    /// By run.
-    handles: BTreeMap<u64, ActiveRun>,
+    /// By task and run: the runs of two tasks that begin together can have the same ID.
+    handles: BTreeMap<(u64, u64), ActiveRun>,
     /// By task.
     due: BTreeMap<u64, DueRun>,
 }
@@ -130,12 +130,12 @@ impl Runner {
             let is_canceled =
                 |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
             for run in runs.runs.values().filter(|run| !is_canceled(run)) {
-                obsolete.remove(&run.id);
+                obsolete.remove(&(task.id, run.id));
             }
 
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
             let is_free = |run: &FluxRun| match run.member {
-                Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
+                Some(member) if member == replicated.me => !self.handles.contains_key(&(task.id, run.id)),
                 Some(member) => owned && !catalog.is_available(member),
                 None => owned,
             };
@@ -186,7 +186,7 @@ impl Runner {
 
         let host = self.host.clone();
         let membership = self.membership.clone();
-        let id = run.id;
+        let id = (task.id, run.id);
         let handle =
             self.active_runs.spawn(async move { execute(host, membership, &task, run, succeeded).await });
         self.handles.insert(id, ActiveRun { handle, influxdb });
