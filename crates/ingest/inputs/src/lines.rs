@@ -306,6 +306,10 @@ fn name(text: &str) -> &str {
 
 /// Writes a name or a tag's value. Line breaks become `\n`, as Telegraf writes them.
 fn escape(out: &mut Vec<u8>, text: &str, special: &[u8]) {
+    if !text.bytes().any(|byte| matches!(byte, b'\n' | b',' | b'=' | b' ')) {
+        return out.extend_from_slice(text.as_bytes());
+    }
+
     for byte in text.bytes() {
         match byte {
             b'\n' => out.extend_from_slice(b"\\n"),
