@@ -63,7 +63,7 @@ impl Period {
         Period::new(all.iter().step_by(all.len() / SAMPLE_SIZE + 1).cloned().collect())
     }
 
-    fn evidence(&mut self, directory: &Directory, usage: SeriesUse, is_at_limit: bool) -> Evidence {
+    fn evidence(&mut self, directory: &mut Directory, usage: SeriesUse, is_at_limit: bool) -> Evidence {
         let age = self.since.elapsed();
         if age >= WARM_UP {
             self.baseline.get_or_insert(usage.series);
@@ -130,9 +130,9 @@ impl Collector {
         for &shard in &led {
             let Some(directory) = host.directory(shard) else { continue };
             let usage = host.statuses.series_use(shard);
-            let directory = directory.lock();
+            let mut directory = directory.lock();
             let period = periods.entry(shard).or_insert_with(|| Period::new(Vec::new()));
-            if period.evidence(&directory, usage, is_at_limit).is_due() {
+            if period.evidence(&mut directory, usage, is_at_limit).is_due() {
                 due.insert(shard, Period::after_freeing(&directory));
             }
         }
@@ -236,9 +236,9 @@ mod tests {
 
         let usage = SeriesUse { series: 2000, groups: 0, orphaned: 2000 };
         let mut period = Period::after_freeing(&directory(0..2000));
-        assert!(period.evidence(&directory(1000..3000), usage, false).is_due());
+        assert!(period.evidence(&mut directory(1000..3000), usage, false).is_due());
 
-        let returned = period.evidence(&directory(0..2000), usage, false);
+        let returned = period.evidence(&mut directory(0..2000), usage, false);
         let at_limit = |age| Evidence { is_at_limit: true, futile_for: Some(age), ..returned };
         assert!(!returned.is_due() && !at_limit(Duration::ZERO).is_due() && at_limit(FUTILE_PAUSE).is_due());
     }

@@ -16,7 +16,7 @@ pub type SharedDirectory = Arc<Mutex<Directory>>;
 #[derive(Debug, Default)]
 pub struct Directory {
     series: SeriesTable,
-    /// Hash and number of each series, so that growing need not look at the series.
+    /// Hash and number of the first series, so that growing need not look at them. A search adds the others.
     index: HashTable<(u32, u32)>,
     hasher: foldhash::fast::FixedState,
     names: QuotaCharge,
@@ -77,7 +77,8 @@ impl Directory {
     }
 
     /// The number of a known series.
-    pub fn find(&self, origin: &Arc<Origin>, tags: &TagSet) -> Option<u32> {
+    pub fn find(&mut self, origin: &Arc<Origin>, tags: &TagSet) -> Option<u32> {
+        self.complete_index();
         let hash = self.hash(origin, tags);
         let found = self.index.find(spread(hash), |&(known, at)| {
             if known != hash {
@@ -91,12 +92,18 @@ impl Directory {
 
     /// Assigns a number to a series that is not known.
     pub fn add(&mut self, origin: &Arc<Origin>, tags: &TagSet) -> u32 {
-        let hash = self.hash(origin, tags);
         let number = self.series.len();
-        self.index.insert_unique(spread(hash), (hash, number), |&(hash, _)| spread(hash));
         self.names.add(tags.as_bytes());
         self.series.push(Series { origin: origin.clone(), tags: tags.clone() });
         number
+    }
+
+    fn complete_index(&mut self) {
+        for number in self.index.len() as u32..self.series.len() {
+            let Series { origin, tags } = self.series.get(number);
+            let hash = self.hash(origin, tags);
+            self.index.insert_unique(spread(hash), (hash, number), |&(hash, _)| spread(hash));
+        }
     }
 
     fn hash(&self, origin: &Origin, tags: &TagSet) -> u32 {
