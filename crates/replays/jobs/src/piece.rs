@@ -13,7 +13,7 @@ use pipeline::lines;
 use pipeline::task::Task;
 use serde::{Deserialize, Serialize};
 use shard::directory::Directory;
-use shard::entry::{Chain, HEADER, Header, clock_of, group, kind};
+use shard::entry::{Body, Chain, Header, clock_of, group, kind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -176,7 +176,7 @@ impl PieceReader {
         }
 
         let known = self.directory.lock().len();
-        let mut entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()?;
+        let mut entry = decoder.decode_logged(Body::of(&proposal.bytes).points, known).ok()?;
 
         // A retry that was merged with other writes is in the log again.
         let mut names = BTreeSet::new();

@@ -89,11 +89,20 @@ struct OpenBatch {
     submitted: Shared<oneshot::Receiver<Arc<ShardCommits>>>,
 }
 
-/// The event that triggers the submission of a batch.
+/// What a batch waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wait {
     Window(Duration),
     EarlierSubmissions,
+}
+
+/// Why a batch is submitted.
+enum Trigger {
+    /// A write cannot wait, or does not fit.
+    Write,
+    EndOfWindow,
+    /// An earlier submission has committed. Without a permit, it has taken too long.
+    Turn(Option<OwnedSemaphorePermit>),
 }
 
 /// One write, from its first byte until its response.
@@ -192,14 +201,14 @@ impl GroupCommit {
         let identity = key.map(Key::identity);
         let needs_own_entry = matches!(key, Some(Key::Sequence(_)));
         if needs_own_entry || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
-            self.flush(&mut state, None);
+            self.flush(&mut state, Trigger::Write);
             drop(state);
             return Submission::Direct(self.write(points, identity, None));
         }
 
         if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points) || self.is_stale(open.arrival))
         {
-            self.flush(&mut state, None);
+            self.flush(&mut state, Trigger::Write);
         }
 
         let wait = self.choose_wait(&mut state, request);
@@ -232,7 +241,7 @@ impl GroupCommit {
 
         if !may_stay_open || open.bytes >= BATCH_BYTES_MAX {
             tracing::trace!("submitted a batch early");
-            self.flush(&mut state, None);
+            self.flush(&mut state, Trigger::Write);
         }
         Submission::Batched(submitted)
     }
@@ -264,18 +273,20 @@ impl GroupCommit {
         let this = Arc::downgrade(self);
 
         tokio::spawn(async move {
-            let mut permit = None;
-            match wait {
-                Wait::Window(length) => sleep(rest_of_window(length)).await,
-                Wait::EarlierSubmissions => {
-                    permit = timeout(wait_max, in_flight.acquire_owned()).await.ok().and_then(Result::ok);
+            let trigger = match wait {
+                Wait::Window(length) => {
+                    sleep(rest_of_window(length)).await;
+                    Trigger::EndOfWindow
                 }
-            }
+                Wait::EarlierSubmissions => Trigger::Turn(
+                    timeout(wait_max, in_flight.acquire_owned()).await.ok().and_then(Result::ok),
+                ),
+            };
 
             let Some(this) = this.upgrade() else { return };
             let mut state = this.state.lock();
             if state.batches == number {
-                this.flush(&mut state, permit);
+                this.flush(&mut state, trigger);
             }
         });
 
@@ -285,7 +296,7 @@ impl GroupCommit {
     }
 
     /// Submits the open batch, unless it is stale. The lock keeps later writes behind it.
-    fn flush(&self, state: &mut State, permit: Option<OwnedSemaphorePermit>) {
+    fn flush(&self, state: &mut State, trigger: Trigger) {
         let Some(OpenBatch { batch, writes, wait, arrival, submit, .. }) = state.open.take() else { return };
         if self.is_stale(arrival) {
             return;
@@ -298,8 +309,14 @@ impl GroupCommit {
             }
         }
 
+        let points = batch.into_points(matches!(trigger, Trigger::EndOfWindow));
+        let permit = match trigger {
+            Trigger::Turn(Some(permit)) => Some(permit),
+            _ => self.try_permit(),
+        };
+
         // All receivers may have been dropped.
-        let _ = submit.send(self.write(batch.into_points(), None, permit.or_else(|| self.try_permit())));
+        let _ = submit.send(self.write(points, None, permit));
     }
 
     fn is_stale(&self, arrival: Option<Arrival>) -> bool {

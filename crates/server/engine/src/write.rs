@@ -224,6 +224,7 @@ impl<'e> Write<'e> {
                 lanes,
                 directories: self.database.lock().directories().clone(),
                 named: Default::default(),
+                is_windowed: false,
             };
             let recycle = |run| self.builder.recycle(run);
             Some(group_commit.submit(&mut self.request, points, self.key, self.bytes, recycle))

@@ -1,6 +1,7 @@
 //! Orders the entries of a shard's log and proposes them. The intake is closed while another member leads the shard.
 
 use crate::journal::{Journal, PendingProposal};
+use crate::merge::MergedWrites;
 use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, join_all, ready};
@@ -11,7 +12,7 @@ use pipeline::node::NodeResponse;
 use shard::backfill::{NewestTimes, Source};
 use shard::clock::{Clock, Reading};
 use shard::directory::{Directory, SharedDirectory};
-use shard::entry::{AuxiliaryEntry, CallResponse, TaskEntry, kind};
+use shard::entry::{AuxiliaryEntry, CallResponse, TaskEntry, WriteId, kind};
 use shard::recovery::LeaderState;
 use shard::sequencer::Sequencer;
 use shard::series_memory::Quota;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::Log;
+use tokio::sync::oneshot;
 
 /// Maximum nanoseconds by which a write's clock may be ahead of the local clock. Later times are clamped.
 const CLOCK_SKEW_MAX: Time = 1_000_000_000;
@@ -34,6 +36,9 @@ const TAIL_BYTES_MAX: u64 = 64 << 20;
 /// A backfill counts as finished this long after its last write.
 const BACKFILL_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long the batch of a commit window waits for those of the other members.
+const MERGE_DELAY: Duration = Duration::from_millis(2);
+
 /// Resolves when a write is committed.
 pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
 
@@ -41,6 +46,15 @@ pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
 #[derive(Clone, Debug)]
 pub struct NotAccepted;
 
+/// How a sender offers a write.
+#[derive(Clone, Copy)]
+pub struct Offer {
+    pub identity: WriteId,
+    /// It may wait for the writes of other senders.
+    pub may_merge: bool,
+}
+
+#[derive(Clone)]
 pub struct Intake {
     clock: Arc<Clock>,
     open: Arc<Mutex<Option<OpenIntake>>>,
@@ -72,6 +86,14 @@ pub struct OpenIntake {
     /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.
     pub accepts_points: bool,
     backfill: Option<Backfill>,
+    held: Option<HeldWrites>,
+}
+
+/// Writes that wait to be proposed as one entry. They precede every later write.
+struct HeldWrites {
+    writes: MergedWrites,
+    proposed: oneshot::Sender<PendingCommit>,
+    commit: PendingCommit,
 }
 
 /// What a leader tracks only while members backfill.
@@ -131,6 +153,7 @@ impl Intake {
             tables: None,
             accepts_points: false,
             backfill: None,
+            held: None,
         });
     }
 
@@ -151,17 +174,21 @@ impl Intake {
             return false;
         };
 
+        // Their timer runs only while a sender waits for them.
+        let _ = self.propose_held(open);
+
         let now = self.clock.read();
         open.timekeeper.note_available(now.instant);
         open.log_time(now, Occasion::Poll);
         true
     }
 
-    /// Stops accepting points. Those already accepted stay in the log.
+    /// Stops accepting points. Those already proposed stay in the log.
     pub fn refuse_points(&self) {
         self.with(|open| {
             open.accepts_points = false;
             open.sessions = random();
+            open.held = None;
         });
     }
 
@@ -270,11 +297,11 @@ impl Intake {
     pub fn offer(
         &self,
         session: &mut Session,
-        identity: (u64, u64),
+        offer: Offer,
         series: &[Series],
         entry: &mut Entry,
     ) -> Result<PendingCommit, NotAccepted> {
-        self.accept(session.number, identity, entry, |directory, runs| {
+        self.accept(session.number, offer, entry, |directory, runs| {
             session.learn(directory, series);
             let number = |&series: &u32| session.numbers.get(series as usize).copied();
             runs.iter().map(|run| run.series.iter().map(number).collect()).collect()
@@ -285,30 +312,31 @@ impl Intake {
     pub fn offer_own(
         &self,
         session: &mut Session,
-        identity: (u64, u64),
+        offer: Offer,
         source: &SharedDirectory,
         entry: &mut Entry,
     ) -> Result<PendingCommit, NotAccepted> {
-        self.accept(session.number, identity, entry, |directory, runs| {
-            Some(
-                session
-                    .translation
-                    .columns(source, runs, |series| directory.number(&series.origin, &series.tags)),
-            )
+        self.accept(session.number, offer, entry, |directory, runs| {
+            Some(session.translation.columns_in(source, runs, directory))
         })
     }
 
-    /// Proposes a write, deduplicated by `identity`. `translate` gives its series columns in the shard's numbers. `entry` is
+    /// Proposes or holds a write, unless it is a duplicate. `translate` gives its series columns in the shard's numbers. `entry` is
     /// left unchanged.
     fn accept(
         &self,
         session: u64,
-        identity: (u64, u64),
+        Offer { identity, may_merge }: Offer,
         entry: &mut Entry,
         translate: impl FnOnce(&mut Directory, &[SourceRun]) -> Option<Vec<Vec<u32>>>,
     ) -> Result<PendingCommit, NotAccepted> {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.sessions == session).ok_or(NotAccepted)?;
+        let joins_held = may_merge && open.held.as_ref().is_some_and(|held| held.writes.accepts(identity.0));
+        if !joins_held {
+            self.propose_held(open)?;
+        }
+
         let mut columns = translate(&mut open.sequencer.directory.lock(), &entry.runs).ok_or(NotAccepted)?;
         if open.sequencer.has_accepted(identity) {
             if !open.journal.repeats_writes() {
@@ -334,7 +362,11 @@ impl Intake {
         let clock = entry.clock;
         let first_series = entry.first_series;
         let clamped_clock = clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX));
-        let pending = self.propose(open, identity, clamped_clock, entry);
+        let pending = if may_merge {
+            Ok(self.hold(open, identity, Entry { clock: clamped_clock, ..entry.clone() }))
+        } else {
+            self.propose(open, identity, &[], clamped_clock, entry)
+        };
 
         // Restore the entry, because the sender may have to offer it to another leader.
         entry.clock = clock;
@@ -345,6 +377,48 @@ impl Intake {
         pending
     }
 
+    /// Adds a write to the held ones. The first starts their timer.
+    fn hold(&self, open: &mut OpenIntake, identity: WriteId, write: Entry) -> PendingCommit {
+        let held = open.held.get_or_insert_with(|| {
+            let (proposed, mut proposal) = oneshot::channel::<PendingCommit>();
+            let intake = self.clone();
+            let commit = async move {
+                let proposal = match tokio::time::timeout(MERGE_DELAY, &mut proposal).await {
+                    Ok(proposal) => proposal,
+                    Err(_) => {
+                        intake.with(|open| intake.propose_held(open));
+                        proposal.await
+                    }
+                };
+                proposal.map_err(|_| NotAccepted)?.await
+            };
+            HeldWrites { writes: MergedWrites::default(), proposed, commit: commit.boxed().shared() }
+        });
+
+        held.writes.add(identity, write);
+        held.commit.clone()
+    }
+
+    fn propose_held(&self, open: &mut OpenIntake) -> Result<(), NotAccepted> {
+        let Some(HeldWrites { writes, proposed, .. }) = open.held.take() else { return Ok(()) };
+        let MergedWrites { identities, mut entry, .. } = writes;
+        let Some((&first, merged)) = identities.split_first() else { return Ok(()) };
+        if !merged.is_empty() {
+            tracing::trace!(writes = identities.len(), "merged the batches of several members");
+        }
+
+        match self.propose(open, first, merged, entry.clock, &mut entry) {
+            // All senders may have gone.
+            Ok(pending) => drop(proposed.send(pending)),
+            Err(refusal) => {
+                // A later write of one of these senders would make its refused one look like a duplicate.
+                open.sessions = random();
+                return Err(refusal);
+            }
+        }
+        Ok(())
+    }
+
     /// Logs the series that the log lacks. The entry of a duplicate is ignored, so it cannot define those that were freed since
     /// its original.
     fn define_unlogged(&self, open: &mut OpenIntake) -> Result<(), NotAccepted> {
@@ -352,15 +426,17 @@ impl Intake {
             return Ok(());
         }
         let identity = (open.epoch, open.sequencer.last_of(open.epoch) + 1);
-        self.propose(open, identity, self.clock.now(), &mut Entry::default()).map(drop)
+        self.propose(open, identity, &[], self.clock.now(), &mut Entry::default()).map(drop)
     }
 
     /// Proposes to free all series of the shard, and ends all sessions. The senders then define those that they still use.
     pub fn free_series(&self) -> Result<PendingCommit, NotAccepted> {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.accepts_points).ok_or(NotAccepted)?;
+        self.propose_held(open)?;
+
         let identity = (FREE_SERIES, open.sequencer.last_of(FREE_SERIES) + 1);
-        let pending = self.propose(open, identity, self.clock.now(), &mut Entry::default())?;
+        let pending = self.propose(open, identity, &[], self.clock.now(), &mut Entry::default())?;
 
         open.sessions = random();
         open.translation = Translation::default();
@@ -371,12 +447,13 @@ impl Intake {
     fn propose(
         &self,
         open: &mut OpenIntake,
-        identity: (u64, u64),
+        identity: WriteId,
+        merged: &[WriteId],
         clock: Time,
         entry: &mut Entry,
     ) -> Result<PendingCommit, NotAccepted> {
         open.log_time(self.clock.read(), Occasion::Clock);
-        let mut sequenced = open.sequencer.next(identity, clock, entry);
+        let mut sequenced = open.sequencer.next(identity, merged, clock, entry);
         let proposal = Proposal { kind: kind::POINTS, bytes: std::mem::take(&mut sequenced.bytes).into() };
         let mut proposed = open.journal.propose(open.term, proposal);
         proposed = match (&mut proposed).now_or_never() {
@@ -396,8 +473,10 @@ impl Intake {
 
         let pending = self.pending(open.epoch, proposed);
         open.in_flight.retain(|_, pending| pending.peek().is_none());
-        open.in_flight.insert(identity, pending.clone());
-        open.in_flight.extend(entry.named.iter().map(|write| ((write.name, NAMED), pending.clone())));
+        let names = entry.named.iter().map(|write| (write.name, NAMED));
+        for identity in [identity].into_iter().chain(merged.iter().copied()).chain(names) {
+            open.in_flight.insert(identity, pending.clone());
+        }
         Ok(pending)
     }
 
@@ -441,9 +520,16 @@ impl OpenIntake {
     /// Converts the series numbers in `runs` from those of `source` to those of the shard.
     pub fn translate(&mut self, source: &SharedDirectory, runs: &mut [SourceRun]) {
         let mut directory = self.sequencer.directory.lock();
-        let mut columns =
-            self.translation.columns(source, runs, |series| directory.number(&series.origin, &series.tags));
+        let mut columns = self.translation.columns_in(source, runs, &mut directory);
         swap_series(runs, &mut columns);
+    }
+
+    /// Gives a router's directory the series of the shard, with the same numbers. They are charged to `quota`.
+    pub fn copy_series(&mut self, router: &SharedDirectory, quota: &Arc<Quota>) {
+        let mut known = Directory::of(self.sequencer.directory.lock().table());
+        known.charge_to(quota);
+        *router.lock() = known;
+        self.translation = Translation::identity(router);
     }
 
     /// Starts or continues to track the newest timestamps. Returns them if they must still be seeded from the log.
@@ -478,145 +564,4 @@ impl OpenIntake {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::Bytes;
-    use cluster::raft::EntryId;
-    use model::{Origin, TagSet};
-    use shard::entry::{Chain, HEADER, Header};
-    use shard::taken::LastWrites;
-    use shard::world::Checkpoint;
-    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-
-    #[derive(Default)]
-    struct TestLog {
-        is_full: AtomicBool,
-        repeats_writes: bool,
-        entries: Mutex<Vec<Proposal>>,
-    }
-
-    impl Journal for TestLog {
-        fn begin(&self) -> BoxFuture<'_, Result<u64, limits::Failure>> {
-            ready(Ok(1)).boxed()
-        }
-
-        fn propose(&self, term: u64, proposal: Proposal) -> PendingProposal {
-            if self.is_full.load(Relaxed) {
-                return ready(Err(ProposeError::Retry("the disk is full".into()))).boxed();
-            }
-            let mut entries = self.entries.lock();
-            entries.push(proposal);
-            ready(Ok((EntryId { term, index: entries.len() as u64 }, Bytes::new()))).boxed()
-        }
-
-        fn repeats_writes(&self) -> bool {
-            self.repeats_writes
-        }
-
-        fn save(&self, _: &mut Checkpoint) -> BoxFuture<'_, Result<bool, limits::Failure>> {
-            ready(Ok(true)).boxed()
-        }
-    }
-
-    fn open(log: &Arc<TestLog>) -> Intake {
-        let intake = Intake::new(Arc::default());
-        let directory = Directory::default();
-        let taken = LastWrites::default();
-        let led = LeaderState { directory, taken, runs: BTreeMap::new(), clock: 0, time: Default::default() };
-        intake.open(log.clone(), 1, led, Quota::new(usize::MAX));
-        intake.admit_points();
-        intake
-    }
-
-    #[test]
-    fn no_entry_builds_on_one_that_the_log_refused() {
-        let log = Arc::new(TestLog::default());
-        let intake = open(&log);
-        let mut session = intake.session().unwrap();
-        let mut entry = Entry::default();
-        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
-        let series = [Series { origin, tags: TagSet::empty() }];
-
-        log.is_full.store(true, Relaxed);
-        assert!(intake.offer(&mut session, (7, 1), &series, &mut entry).is_err());
-
-        log.is_full.store(false, Relaxed);
-        for number in 1..=2 {
-            let taken = intake.offer(&mut session, (7, number), &[], &mut entry).unwrap();
-            assert!(matches!(taken.now_or_never(), Some(Ok(()))));
-        }
-
-        let entries = log.entries.lock();
-        let mut chain = Chain::default();
-        let mut known = 0;
-        for proposal in &*entries {
-            assert!(chain.advance(Header::read(&proposal.bytes).unwrap().chain));
-            known += model::codec::decode(&proposal.bytes[HEADER..], known).unwrap().new_series.len() as u32;
-        }
-        assert_eq!((entries.len(), known), (2, 1));
-    }
-
-    #[tokio::test]
-    async fn a_refused_response_is_retried_while_the_intake_is_open() {
-        for stays_leader in [true, false] {
-            let log = Arc::new(TestLog { is_full: true.into(), ..TestLog::default() });
-            let intake = open(&log);
-            let response =
-                NodeResponse { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
-            let mut logging = std::pin::pin!(intake.log_response(&response));
-            assert!(futures::poll!(&mut logging).is_pending());
-
-            log.is_full.store(false, Relaxed);
-            if !stays_leader {
-                intake.close();
-            }
-
-            assert_eq!(logging.await.is_ok(), stays_leader);
-            assert_eq!(log.entries.lock().len(), usize::from(stays_leader));
-        }
-    }
-
-    #[test]
-    fn writes_that_are_logged_take_no_memory() {
-        let intake = open(&Arc::default());
-        let mut session = intake.session().unwrap();
-        for sender in 1..100 {
-            let taken = intake.offer(&mut session, (sender, 1), &[], &mut Entry::default()).unwrap();
-            assert!(matches!(taken.now_or_never(), Some(Ok(()))));
-        }
-        assert_eq!(intake.with(|open| open.in_flight.len()), Some(1));
-    }
-
-    #[test]
-    fn a_duplicate_write_is_logged_for_backfill_but_not_rerun() {
-        for (repeats_writes, expected) in [(false, vec![true, true]), (true, vec![true, false, true])] {
-            let log = Arc::new(TestLog { repeats_writes, ..TestLog::default() });
-            let intake = open(&log);
-            let mut session = intake.session().unwrap();
-            for number in [1, 1, 2] {
-                assert!(intake.offer(&mut session, (7, number), &[], &mut Entry::default()).is_ok());
-            }
-            let mut chain = Chain::default();
-            let mut runs = |entry: &Proposal| chain.advance(Header::read(&entry.bytes).unwrap().chain);
-            assert_eq!(log.entries.lock().iter().map(&mut runs).collect::<Vec<_>>(), expected);
-        }
-    }
-
-    #[test]
-    fn a_duplicate_is_logged_for_backfill_after_its_series_were_freed() {
-        let log = Arc::new(TestLog { repeats_writes: true, ..TestLog::default() });
-        let intake = open(&log);
-        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
-        let series = [Series { origin: origin.clone(), tags: TagSet::empty() }];
-        let run =
-            SourceRun { origin, times: vec![1], series: vec![0], ordinals: vec![0], fields: Vec::new() };
-        let mut entry = Entry { runs: vec![run], ..Entry::default() };
-        let mut offer = || intake.offer(&mut intake.session().unwrap(), (7, 1), &series, &mut entry).is_ok();
-        assert!(offer() && intake.free_series().is_ok() && offer());
-
-        let entries = log.entries.lock();
-        let [.., definition, duplicate] = &entries[..] else { panic!("too few entries") };
-        assert_eq!(model::codec::decode(&definition.bytes[HEADER..], 0).unwrap().new_series.len(), 1);
-        assert_eq!(model::codec::decode(&duplicate.bytes[HEADER..], 1).unwrap().points(), 1);
-    }
-}
+mod tests;

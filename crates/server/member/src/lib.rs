@@ -27,6 +27,7 @@ mod journal;
 pub mod latest;
 pub mod leases;
 pub mod membership;
+pub mod merge;
 pub mod notifier;
 pub mod open;
 pub mod options;

@@ -34,6 +34,8 @@ pub struct Points {
     pub directories: Directories,
     /// By shard.
     pub named: BTreeMap<u32, Vec<model::NamedWrite>>,
+    /// They are the batch of a commit window that has just ended, as have those of the other members.
+    pub is_windowed: bool,
 }
 
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;

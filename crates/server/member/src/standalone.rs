@@ -24,7 +24,6 @@ use futures::future::{BoxFuture, join_all, ready};
 use limits::{Failure, transient};
 use model::Entry;
 use parking_lot::Mutex;
-use shard::directory::Directory;
 use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
 use shard::feed::Feed;
 use shard::sequencer::SequencedWrite;
@@ -148,7 +147,7 @@ impl Standalone {
         points: Points,
         identity: Option<(u64, u64)>,
     ) -> Result<(Position, Vec<u32>), WriteError> {
-        let Points { lanes, directories, mut named } = points;
+        let Points { lanes, directories, mut named, .. } = points;
         let shards: Vec<&Shard> = lanes.iter().map(|(shard, _)| &self.shards[*shard as usize]).collect();
         let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
         let clock = self.host.recovery.clock.now();
@@ -167,7 +166,7 @@ impl Standalone {
             open.translate(&directories[shard as usize], &mut runs);
             let mut entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
-            let sequenced = open.sequencer.next(identity, clock, &mut entry);
+            let sequenced = open.sequencer.next(identity, &[], clock, &mut entry);
             check_size(&sequenced, &entry)?;
             entries.push((at, sequenced, entry));
         }
@@ -376,10 +375,7 @@ impl Membership for Standalone {
 
         for (Shard { replica, .. }, directory) in self.shards.iter().zip(&*host.router.directories()) {
             // At the memory limit, the router accepts only the series that it knows.
-            let known = replica.intake.with(|open| Directory::of(open.sequencer.directory.lock().table()));
-            let mut known = known.unwrap_or_default();
-            known.charge_to(&host.router.memory.series);
-            *directory.lock() = known;
+            replica.intake.with(|open| open.copy_series(directory, &host.router.memory.series));
             host.spawn(supervisor::supervise(host.clone(), replica.clone()));
         }
         Ok(())

@@ -41,6 +41,16 @@ pub const POINTS_BYTES_MAX: usize = PROPOSAL_BYTES_MAX - (1 << 20);
 /// Bytes of a [`Header`].
 pub const HEADER: usize = 32;
 
+/// Follows the [`Header`] of an entry that has the writes of further senders: then come their count and their identities. No
+/// encoded [`model::Entry`] begins with this byte. Needs cluster version 5.
+const MERGED: u8 = 0xff;
+
+/// Bytes of an encoded [`WriteId`].
+const WRITE_ID_BYTES: usize = 16;
+
+/// The sender and the number of a write, by which a shard recognizes a duplicate.
+pub type WriteId = (u64, u64);
+
 /// The log group of a shard. Group 0 is the control group.
 pub fn group(shard: u32) -> u64 {
     u64::from(shard) + 1
@@ -94,18 +104,58 @@ impl Header {
 
     /// Encodes the proposal of a write.
     pub fn encode(self, entry: &model::Entry) -> Vec<u8> {
+        self.encode_merged(&[], entry)
+    }
+
+    /// Like [`Self::encode`], for an entry that also has the points of up to 255 `merged` writes.
+    pub fn encode_merged(self, merged: &[WriteId], entry: &model::Entry) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER + 64 + entry.points() * 48);
         for word in [self.sender, self.number, self.chain.epoch, self.chain.link] {
             bytes.extend(word.to_le_bytes());
         }
+
+        if !merged.is_empty() {
+            bytes.extend([MERGED, u8::try_from(merged.len()).expect("the leader merges few writes")]);
+            for (sender, number) in merged {
+                bytes.extend(sender.to_le_bytes());
+                bytes.extend(number.to_le_bytes());
+            }
+        }
+
         codec::encode(entry, &mut bytes);
         bytes
     }
 }
 
+/// What follows the [`Header`] of a proposal with points.
+pub struct Body<'a> {
+    merged: &'a [u8],
+    /// An encoded [`model::Entry`].
+    pub points: &'a [u8],
+}
+
+impl<'a> Body<'a> {
+    /// Damage shows when `points` is decoded.
+    pub fn of(proposal: &'a [u8]) -> Body<'a> {
+        let (merged, points) = match proposal.get(HEADER..).unwrap_or_default() {
+            [MERGED, count, rest @ ..] => {
+                rest.split_at_checked(usize::from(*count) * WRITE_ID_BYTES).unwrap_or_default()
+            }
+            points => (&[][..], points),
+        };
+        Body { merged, points }
+    }
+
+    /// The writes that the entry has besides that of its header.
+    pub fn merged(&self) -> impl Iterator<Item = WriteId> + 'a {
+        let (words, _) = self.merged.as_chunks();
+        words.chunks_exact(2).map(|pair| (u64::from_le_bytes(pair[0]), u64::from_le_bytes(pair[1])))
+    }
+}
+
 /// The clock of a proposal with points. Returns 0 for others.
 pub fn clock_of(proposal: &Proposal) -> Time {
-    let points = (proposal.kind == kind::POINTS).then(|| proposal.bytes.get(HEADER..)).flatten();
+    let points = (proposal.kind == kind::POINTS).then(|| Body::of(&proposal.bytes).points);
     points.and_then(codec::clock).unwrap_or_default()
 }
 
@@ -216,6 +266,22 @@ impl AuxiliaryEntry {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_body_of_an_entry_has_its_merged_writes_and_its_points() {
+        let header = Header { sender: 1, number: 2, chain: Chain::default() };
+        let entry = model::Entry { clock: 9, ..model::Entry::default() };
+        for merged in [&[][..], &[(3, 4), (u64::MAX, 6)]] {
+            let bytes = header.encode_merged(merged, &entry);
+            let body = Body::of(&bytes);
+            assert_eq!(body.merged().collect::<Vec<_>>(), merged);
+            assert_eq!(codec::decode(body.points, 0).unwrap().clock, 9);
+
+            for length in 0..bytes.len() {
+                assert!(codec::decode(Body::of(&bytes[..length]).points, 0).is_err());
+            }
+        }
+    }
 
     #[test]
     fn links_that_do_not_follow_are_ignored() {

@@ -42,6 +42,9 @@ fn entries(samples: &mut Samples) {
         |bytes| Header::read(bytes).ok_or("it is too short"),
     );
 
+    let header = Header { sender: 7, number: 8, chain: Chain::begin(9).next() };
+    samples.bytes("merged points entry", &header.encode_merged(&[(10, 11), (12, 13)], &points));
+
     samples.generated("task entry", TaskEntry::encode, TaskEntry::decode);
     samples.generated("task run", Run::encode, Run::decode);
     samples.generated("task definition", Definition::encode, Definition::decode);

@@ -7,7 +7,7 @@ use crate::clock::Clock;
 use crate::crashes::Crashes;
 use crate::definition::{Definition, Run};
 use crate::directory::Directory;
-use crate::entry::{AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, clock_of, group, kind};
+use crate::entry::{AuxiliaryEntry, Body, Chain, Header, TaskEntry, clock_of, group, kind};
 use crate::quarantine::Quarantine;
 use crate::running::{Context, RunningShard};
 use crate::saved::{LOOPBACK, SavedShard, TAKEN};
@@ -250,8 +250,9 @@ impl LeaderState {
                     return Ok(());
                 }
 
+                let body = Body::of(&proposal.bytes);
                 let known = self.directory.len();
-                let entry = decoder.decode_series(&proposal.bytes[HEADER..], known).map_err(text)?;
+                let entry = decoder.decode_series(body.points, known).map_err(text)?;
                 for series in &entry.new_series {
                     self.directory.add(&series.origin, &series.tags);
                 }
@@ -261,7 +262,7 @@ impl LeaderState {
                     self.directory = Directory::default();
                 }
 
-                self.taken.record(header.sender, header.number, entry.clock);
+                self.taken.record_entry(header, body.merged(), entry.clock);
                 self.taken.record_named(&entry.named, entry.clock);
                 self.clock = entry.clock;
                 self.time.advance(self.clock);

@@ -4,7 +4,7 @@ use crate::backfill::{Source, is_share, take_overtaken};
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::{Definition, Run};
-use crate::entry::{self, AuxiliaryEntry, Chain, HEADER, Header, TaskEntry, kind};
+use crate::entry::{self, AuxiliaryEntry, Body, Chain, Header, TaskEntry, kind};
 use crate::pending_calls::PendingCalls;
 use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN, TIME};
 use crate::schedule::Schedule;
@@ -216,12 +216,13 @@ impl RunningShard {
                     return Ok(());
                 }
 
+                let body = Body::of(&proposal.bytes);
                 let (mut entry, skipped) = match points {
                     Some(points) => (points, Ok(())),
-                    None => self.read_points(&proposal.bytes[HEADER..], admitted)?,
+                    None => self.read_points(body.points, admitted)?,
                 };
 
-                self.taken.record(header.sender, header.number, entry.clock);
+                self.taken.record_entry(header, body.merged(), entry.clock);
                 for duplicate in self.taken.record_named(&entry.named, entry.clock) {
                     entry.remove_lines(&duplicate);
                 }

@@ -1,7 +1,7 @@
 //! The leader's side of a shard: assigns each write its position in the log, exactly once.
 
 use crate::directory::{Directory, SharedDirectory};
-use crate::entry::{Chain, Header};
+use crate::entry::{Chain, Header, WriteId};
 use crate::recovery::LeaderState;
 use crate::series_memory::Quota;
 use crate::taken::FREE_SERIES;
@@ -22,6 +22,7 @@ pub struct Sequencer {
 pub struct SequencedWrite {
     pub bytes: Vec<u8>,
     header: Header,
+    merged: Vec<WriteId>,
     named: Vec<NamedWrite>,
     clock: Time,
     /// Number of series that the log defines with this entry.
@@ -62,7 +63,15 @@ impl Sequencer {
 
     /// Encodes a write, which must use the shard's series numbers, as the next entry. Its clock is `clock`, or just after
     /// that of the previous entry. A duplicate write becomes an entry that is ignored when the log is run.
-    pub fn next(&self, (sender, number): (u64, u64), clock: Time, entry: &mut Entry) -> SequencedWrite {
+    ///
+    /// `merged` are further writes whose points the entry has. With them, no write may be a duplicate.
+    pub fn next(
+        &self,
+        (sender, number): WriteId,
+        merged: &[WriteId],
+        clock: Time,
+        entry: &mut Entry,
+    ) -> SequencedWrite {
         let chain = if self.has_accepted((sender, number)) { Chain::default() } else { self.chain.next() };
         let header = Header { sender, number, chain };
         let clock = clock.max(self.clock + 1);
@@ -74,14 +83,15 @@ impl Sequencer {
         let series = directory.len();
         drop(directory);
 
-        SequencedWrite { bytes: header.encode(entry), header, named: entry.named.clone(), clock, series }
+        let bytes = header.encode_merged(merged, entry);
+        SequencedWrite { bytes, header, merged: merged.to_vec(), named: entry.named.clone(), clock, series }
     }
 
     /// Advances past an entry that was logged or proposed.
     pub fn accept(&mut self, entry: &SequencedWrite) {
-        let Header { sender, number, chain } = entry.header;
+        let Header { sender, chain, .. } = entry.header;
         self.directory.lock().set_logged(entry.series);
-        self.taken.record(sender, number, entry.clock);
+        self.taken.record_entry(entry.header, entry.merged.iter().copied(), entry.clock);
         self.taken.record_named(&entry.named, entry.clock);
         self.chain = chain;
         self.clock = entry.clock;

@@ -1,6 +1,6 @@
 //! Reads the latest points of a shard's log, for estimates. Unreadable entries are left out, and series are only numbers.
 
-use crate::entry::{HEADER, Header, clock_of, group, kind};
+use crate::entry::{Body, Header, clock_of, group, kind};
 use crate::taken::FREE_SERIES;
 use model::codec::Decoder;
 use model::{Entry, Time};
@@ -43,8 +43,7 @@ pub fn read_recent(log: &Log, shard: u32, bytes_max: u64, visit: impl FnMut(&Ent
 pub fn read(log: &Log, shard: u32, indexes: Range<u64>, mut visit: impl FnMut(&Entry)) {
     let mut decoder = Decoder::new();
     for (_, proposal) in writes(log, shard, indexes) {
-        let Some(points) = proposal.bytes.get(HEADER..) else { continue };
-        if let Ok(entry) = decoder.decode_logged(points, u32::MAX) {
+        if let Ok(entry) = decoder.decode_logged(Body::of(&proposal.bytes).points, u32::MAX) {
             visit(&entry);
         }
     }

@@ -1,6 +1,7 @@
 //! The last write that a shard has accepted from each sender, so that a retried write counts once.
 
 use crate::backfill::is_mark;
+use crate::entry::{Header, WriteId};
 use model::{Identity, NamedWrite};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -74,6 +75,14 @@ impl LastWrites {
             }
         }
         duplicates
+    }
+
+    /// Remembers the writes of an entry.
+    pub fn record_entry(&mut self, header: Header, merged: impl Iterator<Item = WriteId>, clock: i64) {
+        self.record(header.sender, header.number, clock);
+        for (sender, number) in merged {
+            self.record(sender, number, clock);
+        }
     }
 
     /// Remembers a write. When there are too many senders, the half that has been silent longest is forgotten.

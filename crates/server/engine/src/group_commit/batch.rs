@@ -1,5 +1,6 @@
 //! Merges the points of several writes into long columns, as if their bodies had been one.
 
+use member::merge::append;
 use member::router::{Directories, Lanes, Points};
 use model::{NamedWrite, SourceRun};
 use std::collections::BTreeMap;
@@ -60,24 +61,10 @@ impl Batch {
         }
     }
 
-    pub fn into_points(self) -> Points {
-        Points { lanes: self.lanes.into_iter().collect(), directories: self.directories, named: self.named }
+    pub fn into_points(self, is_windowed: bool) -> Points {
+        let Batch { lanes, directories, named, .. } = self;
+        Points { lanes: lanes.into_iter().collect(), directories, named, is_windowed }
     }
-}
-
-/// Appends `more` if it has the same fields in the same order. Otherwise padding could multiply the size.
-fn append(run: &mut SourceRun, more: &SourceRun) -> bool {
-    if !run.fields.iter().map(|(name, _)| name).eq(more.fields.iter().map(|(name, _)| name)) {
-        return false;
-    }
-
-    run.times.extend(&more.times);
-    run.series.extend(&more.series);
-    run.ordinals.extend(&more.ordinals);
-    for ((_, column), (_, more)) in run.fields.iter_mut().zip(&more.fields) {
-        column.append(more);
-    }
-    true
 }
 
 #[cfg(test)]
@@ -137,7 +124,7 @@ mod tests {
                 batch.add(write, None, drop);
             }
 
-            let lanes = batch.into_points().lanes;
+            let lanes = batch.into_points(false).lanes;
             assert_eq!(points_of(&lanes), expected);
             assert!(lanes.iter().map(|(_, runs)| runs.len()).sum::<usize>() < expected.len() * 2 / 3);
         }

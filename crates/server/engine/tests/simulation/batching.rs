@@ -155,3 +155,26 @@ fn waiting_clients_queue_behind_each_other_only_under_overload() {
         story.close().await;
     });
 }
+
+#[test]
+fn a_shard_has_one_entry_for_each_window_however_many_members_receive_writes() {
+    super::scene(async || {
+        let (story, members) = open(3, store::Sync::Interval(Duration::from_secs(1))).await;
+        let mut counts = Vec::new();
+        for receivers in [&members[..1], &members[..]] {
+            let mut fleet = start_fleet(receivers, &Arc::default());
+            sleep(FLUSH_INTERVAL * 2).await;
+
+            let before = entries(&members[0]).await;
+            sleep(FLUSH_INTERVAL).await;
+            counts.push(entries(&members[0]).await - before);
+            fleet.shutdown().await;
+        }
+
+        assert!(
+            counts[0] > 0 && counts[1] * 2 < counts[0] * 3,
+            "entries for one and three members: {counts:?}"
+        );
+        story.close().await;
+    });
+}

@@ -91,6 +91,7 @@ counted! {
         SmallWriteAlone,
         MergedInWindow,
         MergedUnderOverload,
+        MergedByLeader,
         BatchSubmittedEarly,
         ForwardedToLeader,
         Relayed,
@@ -147,13 +148,14 @@ impl Fault {
 }
 
 /// Parts of the log messages that show a path.
-const MESSAGES: [(&str, Path); 12] = [
+const MESSAGES: [(&str, Path); 13] = [
     ("marked backfilled points as overtaken", Path::PointsOvertaken),
     ("a member's status has changed", Path::StatusChanged),
     ("a checkpoint file is damaged: fetching", Path::Repaired),
     ("submitted a small write alone", Path::SmallWriteAlone),
     ("merged the writes of a window", Path::MergedInWindow),
     ("merged writes under overload", Path::MergedUnderOverload),
+    ("merged the batches of several members", Path::MergedByLeader),
     ("submitted a batch early", Path::BatchSubmittedEarly),
     ("replayed the log after the checkpoint", Path::LogReplayed),
     ("freed the series", Path::SeriesFreed),

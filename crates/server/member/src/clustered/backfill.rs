@@ -11,7 +11,7 @@ use model::Entry;
 use model::codec::Decoder;
 use shard::backfill::{Source, mark_share};
 use shard::directory::SharedDirectory;
-use shard::entry::{HEADER, Header, group, kind};
+use shard::entry::{Body, Header, group, kind};
 use shard::taken::is_loopback;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -93,7 +93,7 @@ async fn send_all(
             }
 
             points += logged.entry.points() as u64;
-            let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity));
+            let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity), false);
             bytes += logged.bytes;
             sent.push_back((ack, logged.bytes));
 
@@ -132,6 +132,6 @@ fn read(
         return Ok(None);
     }
 
-    let entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).map_err(Failure::permanent)?;
+    let entry = decoder.decode_logged(Body::of(&proposal.bytes).points, known).map_err(Failure::permanent)?;
     Ok(Some(LoggedWrite { identity: (header.sender, header.number), bytes: proposal.bytes.len(), entry }))
 }

@@ -39,7 +39,7 @@ fn wake_idle_shards(member: &Member) {
         if pinning_index.is_some() && pinning_index == recovery.log.last_index(number) {
             let directory = member.host.router.directories()[sender.shard as usize].clone();
             let entry = model::Entry { clock: recovery.clock.now(), ..model::Entry::default() };
-            let committed = sender.send(directory, entry, None);
+            let committed = sender.send(directory, entry, None, false);
             member.host.spawn(async move { drop(tokio::time::timeout(CALL_TIMEOUT, committed).await) });
         }
     }

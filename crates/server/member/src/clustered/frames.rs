@@ -12,6 +12,9 @@ use std::sync::{Arc, Weak};
 /// Bytes before the entry in a frame: the write's number and both parts of its identity.
 pub const HEADER: usize = 24;
 
+/// Added to the number of a write that the leader may merge. Needs cluster version 5.
+pub const MAY_MERGE: u64 = 1 << 63;
+
 /// Maximum series definitions per frame.
 const SERIES_MAX: usize = 20_000;
 
@@ -27,7 +30,7 @@ pub struct Encoder {
 impl Encoder {
     /// The frames of a write: those that define its new series, if they are many, then the write itself.
     pub fn encode(&mut self, write: &mut Write) -> Vec<Bytes> {
-        let Write { number, identity, entry, directory, .. } = write;
+        let Write { number, identity, may_merge, entry, directory, .. } = write;
         self.first_directory.get_or_insert_with(|| Arc::downgrade(directory));
         let mut new = Vec::new();
         let mut columns = self.translation.columns(directory, &entry.runs, |series| {
@@ -47,7 +50,8 @@ impl Encoder {
         entry.first_series = self.known;
         entry.new_series = last;
         swap_series(&mut entry.runs, &mut columns);
-        frames.push(frame(*number, *identity, entry));
+        let number = if *may_merge { *number | MAY_MERGE } else { *number };
+        frames.push(frame(number, *identity, entry));
         swap_series(&mut entry.runs, &mut columns);
         self.known += std::mem::take(&mut entry.new_series).len() as u32;
         frames
@@ -91,6 +95,7 @@ mod tests {
         Write {
             number: 1,
             identity: (1, 1),
+            may_merge: false,
             entry,
             directory: directory.clone(),
             done: tokio::sync::oneshot::channel().0,

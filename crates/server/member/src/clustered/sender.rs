@@ -2,9 +2,9 @@
 //! shard deduplicates them by identity.
 
 use super::Member;
-use super::frames::{Encoder, HEADER};
+use super::frames::{Encoder, HEADER, MAY_MERGE};
 use super::unsent::{Sender, Write};
-use crate::intake::{NotAccepted, PendingCommit, Session};
+use crate::intake::{NotAccepted, Offer, PendingCommit, Session};
 use crate::membership::WriteTarget;
 use crate::replica::Replica;
 use bytes::Bytes;
@@ -100,23 +100,32 @@ impl Sender {
             },
         };
 
+        // An isolated member backfills each entry of its log under one identity.
+        let can_merge = matches!(write_target, WriteTarget::Cluster);
         match own {
-            Some(replica) => self.local(&replica, &member.host.recovery.log, unacked).await,
+            Some(replica) => self.local(&replica, &member.host.recovery.log, can_merge, unacked).await,
             None => SessionEnd::NotLeading(None),
         }
     }
 
     /// Sends to this member's own replica.
-    async fn local(&self, replica: &Replica, log: &Log, unacked: &mut VecDeque<Write>) -> SessionEnd {
+    async fn local(
+        &self,
+        replica: &Replica,
+        log: &Log,
+        can_merge: bool,
+        unacked: &mut VecDeque<Write>,
+    ) -> SessionEnd {
         let Some(mut session) = replica.intake.session() else { return SessionEnd::NotLeading(None) };
         let backlog = &replica.feed.backlog;
         let mut pending: FuturesOrdered<PendingCommit> = FuturesOrdered::new();
         let mut offered = 0;
         loop {
             while offered < unacked.len() {
-                let Write { identity, directory, entry, .. } = &mut unacked[offered];
+                let Write { identity, may_merge, directory, entry, .. } = &mut unacked[offered];
+                let offer = Offer { identity: *identity, may_merge: *may_merge && can_merge };
                 replica.intake.prepare_for(entry, log, replica.shard).await;
-                match replica.intake.offer_own(&mut session, *identity, directory, entry) {
+                match replica.intake.offer_own(&mut session, offer, directory, entry) {
                     Ok(response) => pending.push_back(response),
                     Err(NotAccepted) => return SessionEnd::NotLeading(None),
                 }
@@ -290,6 +299,7 @@ async fn accept_frame(
     }
 
     replica.intake.prepare_for(&entry, log, replica.shard).await;
-    let response = replica.intake.offer(session, (sender, own), &series, &mut entry);
-    Ok(Some((number, response.map_err(closed)?)))
+    let offer = Offer { identity: (sender, own), may_merge: number & MAY_MERGE != 0 };
+    let response = replica.intake.offer(session, offer, &series, &mut entry);
+    Ok(Some((number & !MAY_MERGE, response.map_err(closed)?)))
 }

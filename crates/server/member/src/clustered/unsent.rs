@@ -32,6 +32,8 @@ pub struct Write {
     pub number: u64,
     /// Sender and number, by which the shard deduplicates.
     pub identity: (u64, u64),
+    /// The leader may hold it briefly, to [merge](crate::merge) it with the writes of other members.
+    pub may_merge: bool,
     pub entry: Entry,
     /// Numbers the series of the entry.
     pub directory: SharedDirectory,
@@ -57,6 +59,7 @@ impl Sender {
         directory: SharedDirectory,
         entry: Entry,
         identity: Option<(u64, u64)>,
+        may_merge: bool,
     ) -> oneshot::Receiver<Result<(), WriteError>> {
         let (done, wait) = oneshot::channel();
         let entry = Entry { first_series: 0, new_series: Vec::new(), ..entry };
@@ -75,7 +78,7 @@ impl Sender {
         queue.last += 1;
         let number = queue.last;
         let identity = identity.unwrap_or((self.sender, number));
-        queue.writes.push_back(Write { number, identity, entry, directory, done });
+        queue.writes.push_back(Write { number, identity, may_merge, entry, directory, done });
         drop(queue);
         self.wake.notify_one();
         wait
