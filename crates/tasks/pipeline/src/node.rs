@@ -375,7 +375,7 @@ pub trait Node: Send + Sync + 'static {
     }
 
     /// The rows of the node's HTTP endpoint, if it has one.
-    fn show(&self, _states: &States<Self::State>) -> Vec<crate::endpoint::EndpointRow> {
+    fn show(&self, _states: &States<Self::State>, _shard: u32) -> Vec<crate::endpoint::EndpointRow> {
         Vec::new()
     }
 }
@@ -475,7 +475,7 @@ pub trait AnyNode: Send + Sync {
 
     fn live(&self, states: &dyn AnyStates, request: &LiveRequest<'_>) -> Vec<String>;
 
-    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::EndpointRow>;
+    fn show(&self, states: &dyn AnyStates, shard: u32) -> Vec<crate::endpoint::EndpointRow>;
 
     /// Declares the type of the node's state as a format. Returns the name of the node's own type.
     #[cfg(test)]
@@ -569,10 +569,10 @@ impl<N: Node> AnyNode for N {
         N::BY_GROUP
     }
 
-    fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::EndpointRow> {
+    fn show(&self, states: &dyn AnyStates, shard: u32) -> Vec<crate::endpoint::EndpointRow> {
         let states: &dyn Any = states;
         let states = states.downcast_ref().expect("states that this node made");
-        Node::show(self, states)
+        Node::show(self, states, shard)
     }
 
     #[cfg(test)]

@@ -96,7 +96,7 @@ impl Node for Operator {
         std::mem::take(&mut inputs[0])
     }
 
-    fn show(&self, states: &States<LatestRow>) -> Vec<EndpointRow> {
+    fn show(&self, states: &States<LatestRow>, _shard: u32) -> Vec<EndpointRow> {
         let shown = |kept: &LatestRow| Some(EndpointRow { since: kept.since?, row: kept.row.clone() });
         states.iter().filter_map(|(_, kept)| shown(kept)).collect()
     }

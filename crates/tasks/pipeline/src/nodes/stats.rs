@@ -272,8 +272,8 @@ impl Node for Stats {
         self.count(cx, states, Some(census))
     }
 
-    fn show(&self, states: &States<PointCount>) -> Vec<EndpointRow> {
-        vec![census::row(states)]
+    fn show(&self, states: &States<PointCount>, shard: u32) -> Vec<EndpointRow> {
+        vec![census::row(states, shard)]
     }
 
     fn skip_gap(&self, states: &mut States<PointCount>, gap: Gap) {

@@ -35,8 +35,8 @@ impl Node for InhibitingOperator {
         self.0.mark(cx, states, input, marks)
     }
 
-    fn show(&self, states: &States<Memory>) -> Vec<EndpointRow> {
-        Node::show(&self.0, states)
+    fn show(&self, states: &States<Memory>, shard: u32) -> Vec<EndpointRow> {
+        Node::show(&self.0, states, shard)
     }
 
     fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {

@@ -265,7 +265,7 @@ impl Node for Operator {
     }
 
     /// The pending alerts, and one conflict between the series of a group.
-    fn show(&self, states: &States<Memory>) -> Vec<EndpointRow> {
+    fn show(&self, states: &States<Memory>, _shard: u32) -> Vec<EndpointRow> {
         let pending = states.iter().filter_map(|(_, memory)| self.pending_row(memory));
         let is_read = |tag: &str| self.rules.reads(tag);
         let conflict = states.iter().find_map(|(_, memory)| memory.conflict.as_ref()?.row(is_read));

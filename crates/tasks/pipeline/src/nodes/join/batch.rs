@@ -121,7 +121,7 @@ impl Node for BatchOperator {
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
     }
 
-    fn show(&self, states: &States<Self::State>) -> Vec<EndpointRow> {
+    fn show(&self, states: &States<Self::State>, _shard: u32) -> Vec<EndpointRow> {
         let overlap = states.peek(0).map(|state| state.overlap).unwrap_or_default();
         let counts = [overlap.joined, overlap.disjoint].map(|count| Some(Value::Int(count as i64)));
         let row = Row {

@@ -92,7 +92,7 @@ impl Node for StreamOperator {
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
     }
 
-    fn show(&self, states: &States<Self::State>) -> Vec<EndpointRow> {
+    fn show(&self, states: &States<Self::State>, _shard: u32) -> Vec<EndpointRow> {
         self.rules.show_waiting(states)
     }
 
