@@ -436,7 +436,7 @@ impl Alerting {
 
         self.rejoins.unconfirmed.retain(|_, _| false);
         let merged_groups = self.log.entries().iter().filter(|(_, entry)| {
-            let is_merged = entry.sent.is_some_and(|sent| sent.isolated);
+            let is_merged = self.has_version_5 && entry.sent.is_some_and(|sent| sent.isolated);
             entry.listing.is_some() && (is_merged || entry.listed().is_empty())
         });
 

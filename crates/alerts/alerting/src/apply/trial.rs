@@ -5,7 +5,7 @@ use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
 use crate::subscription::DeliveryMode;
-use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
+use crate::{Alert, AlertKey, Alerting};
 use alert_types::{DeliveryId, EventKey, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -206,9 +206,8 @@ impl Alerting {
 
             for (at, (_, listed)) in listing.alerts.iter().enumerate() {
                 let Some(since) = firing_since.get(&*listed.key.id) else { continue };
-                let hold = |alert| self.hold(HoldScope::GroupPlan, &listed.key.topic, alert, self.clock);
-                let is_silenced =
-                    matches!(self.topics.by_key(&listed.key).and_then(hold), Some(Hold::Silenced(_)));
+                let silence = |alert| self.covering_silence(&listed.key.topic, alert, self.clock);
+                let is_silenced = self.topics.by_key(&listed.key).and_then(silence).is_some();
                 if is_silenced || self.clock <= since.saturating_add(flush_delay) {
                     unsent.push((key.clone(), at));
                 }
@@ -217,9 +216,9 @@ impl Alerting {
 
         for (key, at) in unsent {
             self.log.edit(&key, |entry| {
-                let Some(listing) = &mut entry.listing else { return };
-                listing.alerts[at].1.is_confirmed = false;
-                entry.sent = None;
+                if let Some(listing) = &mut entry.listing {
+                    listing.alerts[at].1.is_confirmed = false;
+                }
             });
         }
     }

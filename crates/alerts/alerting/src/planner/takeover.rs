@@ -153,9 +153,9 @@ impl Candidate<'_> {
         let entry = state.log.get(group);
         let may_be_pruned =
             self.end.is_some_and(|end| state.log.receivers()[&group.receiver].pruned >= end.revision);
-        // A merge accounts only for the alerts that the rejoining member knows of.
-        let is_merged = entry.sent.is_some_and(|sent| sent.isolated)
-            && state.rejoins.get(&self.key.topic, &self.key.id).is_some();
+        // A merge accounts only for the alerts that the rejoin affects. From version 5 on, its end marks them as pruned.
+        let is_affected = !state.has_version_5 || state.rejoins.get(&self.key.topic, &self.key.id).is_some();
+        let is_merged = is_affected && entry.sent.is_some_and(|sent| sent.isolated);
         let is_listed = entry.listed_alert(fingerprint).is_some();
 
         !(may_be_pruned || is_merged || is_listed)

@@ -142,10 +142,7 @@ fn an_alert_of_prometheus_is_sent_if_alertmanager_may_not_have_sent_it() {
     {
         let mut story = in_trial("route");
         story.set_route(json!({ "repeat_interval": "1d" }));
-        story.report("a", Critical, |event| {
-            event.topics = vec![prometheus_rules::TOPIC.into()];
-            event.node = prometheus_rules::NODE_STEM.into();
-        });
+        story.report("a", Critical, of_rule);
         assert_eq!(story.until(200).got, ["30 webhook0 +a"]);
         if is_silenced {
             story.silence("host=a", 100);
@@ -159,4 +156,28 @@ fn an_alert_of_prometheus_is_sent_if_alertmanager_may_not_have_sent_it() {
         });
         assert_eq!(story.until(1000).got[1..], *expected, "{firing_since} {is_silenced}");
     }
+}
+
+#[test]
+fn a_silenced_alert_of_prometheus_does_not_stop_the_reminders_of_its_group() {
+    let mut story = in_trial("route");
+    story.set_route(json!({}));
+    for host in ["a", "b"] {
+        story.report(host, Critical, of_rule);
+    }
+    story.until(200).silence("host=b", 9000);
+
+    let state = |host| {
+        (
+            prometheus_rules::TOPIC.into(),
+            EventState { time: 0, ..event(0, 0, &[], host, Critical).state.clone() },
+        )
+    };
+    story.apply(Command::EndTrial { shown: vec![state("a"), state("b")], now: story.now });
+    assert_eq!(story.until(400).got, ["30 webhook0 +a +b", "330 webhook0 +a"]);
+}
+
+fn of_rule(event: &mut model::Event) {
+    event.topics = vec![prometheus_rules::TOPIC.into()];
+    event.node = prometheus_rules::NODE_STEM.into();
 }
