@@ -101,7 +101,7 @@ enum Trigger {
     /// A write cannot wait, or does not fit.
     Write,
     EndOfWindow,
-    /// An earlier submission has committed. Without a permit, it has taken too long.
+    /// An earlier submission has committed. `None` if the wait has timed out.
     Turn(Option<OwnedSemaphorePermit>),
 }
 

@@ -76,7 +76,7 @@ pub struct OpenIntake {
     /// The Raft term in which this member leads. In a later term other leaders may have added to the log.
     term: u64,
     /// Proposed writes by identity. A sender may retry one before it is committed.
-    in_flight: BTreeMap<(u64, u64), PendingCommit>,
+    in_flight: BTreeMap<WriteId, PendingCommit>,
     /// The revisions of the runs in the shard's log, by task id.
     pub runs: BTreeMap<String, u64>,
     /// The resets that were last logged for the tasks that run.
@@ -174,7 +174,7 @@ impl Intake {
             return false;
         };
 
-        // Their timer runs only while a sender waits for them.
+        // The timer of held writes runs only while a sender waits for them.
         let _ = self.propose_held(open);
 
         let now = self.clock.read();
@@ -183,12 +183,11 @@ impl Intake {
         true
     }
 
-    /// Stops accepting points. Those already proposed stay in the log.
+    /// Stops accepting points. Those already accepted stay in the log.
     pub fn refuse_points(&self) {
         self.with(|open| {
             open.accepts_points = false;
             open.sessions = random();
-            open.held = None;
         });
     }
 
@@ -555,7 +554,7 @@ impl OpenIntake {
     }
 
     /// The result of a duplicate write, whose original is committed or in flight.
-    fn duplicate(&self, identity: (u64, u64)) -> PendingCommit {
+    fn duplicate(&self, identity: WriteId) -> PendingCommit {
         match self.in_flight.get(&identity) {
             Some(pending) => pending.clone(),
             None => async { Ok(()) }.boxed().shared(),

@@ -16,7 +16,7 @@ pub type SharedDirectory = Arc<Mutex<Directory>>;
 #[derive(Debug, Default)]
 pub struct Directory {
     series: SeriesTable,
-    /// Hash and number of the first series, so that growing need not look at them. A search adds the others.
+    /// Covers a prefix of `series`; [`Self::find`] indexes the rest first. It has the hashes, so that growing is cheap.
     index: HashTable<(u32, u32)>,
     hasher: foldhash::fast::FixedState,
     names: QuotaCharge,

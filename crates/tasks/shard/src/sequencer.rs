@@ -57,7 +57,7 @@ impl Sequencer {
     }
 
     /// Returns true if the shard has this write, or a later one of its sender.
-    pub fn has_accepted(&self, (sender, number): (u64, u64)) -> bool {
+    pub fn has_accepted(&self, (sender, number): WriteId) -> bool {
         number <= self.taken.last(sender)
     }
 

@@ -100,10 +100,10 @@ impl Sender {
             },
         };
 
-        // An isolated member backfills each entry of its log under one identity.
-        let can_merge = matches!(write_target, WriteTarget::Cluster);
+        // An isolated member backfills each entry of its log under one identity, so only the cluster merges writes.
+        let is_cluster = matches!(write_target, WriteTarget::Cluster);
         match own {
-            Some(replica) => self.local(&replica, &member.host.recovery.log, can_merge, unacked).await,
+            Some(replica) => self.local(&replica, &member.host.recovery.log, is_cluster, unacked).await,
             None => SessionEnd::NotLeading(None),
         }
     }
@@ -113,7 +113,7 @@ impl Sender {
         &self,
         replica: &Replica,
         log: &Log,
-        can_merge: bool,
+        is_cluster: bool,
         unacked: &mut VecDeque<Write>,
     ) -> SessionEnd {
         let Some(mut session) = replica.intake.session() else { return SessionEnd::NotLeading(None) };
@@ -123,7 +123,7 @@ impl Sender {
         loop {
             while offered < unacked.len() {
                 let Write { identity, may_merge, directory, entry, .. } = &mut unacked[offered];
-                let offer = Offer { identity: *identity, may_merge: *may_merge && can_merge };
+                let offer = Offer { identity: *identity, may_merge: *may_merge && is_cluster };
                 replica.intake.prepare_for(entry, log, replica.shard).await;
                 match replica.intake.offer_own(&mut session, offer, directory, entry) {
                     Ok(response) => pending.push_back(response),

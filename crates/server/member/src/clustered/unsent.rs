@@ -5,6 +5,7 @@ use model::column::Data;
 use model::{Entry, Value};
 use parking_lot::Mutex;
 use shard::directory::SharedDirectory;
+use shard::entry::WriteId;
 use std::collections::VecDeque;
 use tokio::sync::{Notify, oneshot};
 
@@ -31,7 +32,7 @@ pub struct Write {
     /// Sequence number for acknowledgements.
     pub number: u64,
     /// Sender and number, by which the shard deduplicates.
-    pub identity: (u64, u64),
+    pub identity: WriteId,
     /// The leader may hold it briefly, to [merge](crate::merge) it with the writes of other members.
     pub may_merge: bool,
     pub entry: Entry,
@@ -58,7 +59,7 @@ impl Sender {
         &self,
         directory: SharedDirectory,
         entry: Entry,
-        identity: Option<(u64, u64)>,
+        identity: Option<WriteId>,
         may_merge: bool,
     ) -> oneshot::Receiver<Result<(), WriteError>> {
         let (done, wait) = oneshot::channel();
