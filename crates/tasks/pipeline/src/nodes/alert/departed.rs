@@ -63,6 +63,10 @@ impl EndedGroups {
         self.groups.remove(group)
     }
 
+    pub fn contains(&self, group: &str) -> bool {
+        self.groups.contains_key(group)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }

@@ -148,9 +148,13 @@ impl Operator {
         let tags = TagSet::empty();
         let subject = Subject { name: &name, task: cx.task, group: "", tags: &tags };
         let id = self.templates.id(subject, &mut String::new()).ok();
-        let is_remembered = context.remembered.zip(id).is_some_and(|(all, id)| all.contains_key(&id));
-
         let placeholder = stats::placeholder();
+
+        let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
+        let has_expired = departed.is_some_and(|departed| departed.contains(&placeholder.id()));
+        let is_remembered =
+            has_expired || context.remembered.zip(id).is_some_and(|(all, id)| all.contains_key(&id));
+
         let space = &mut cx.spaces[cx.space_in];
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
         let Some(group) = group else { return };
