@@ -221,6 +221,49 @@ fn a_retry_on_the_last_survivor_counts_once() {
     });
 }
 
+/// Agents write to all members, so the leaders merge their batches. Each kill comes just after the end of a commit window,
+/// when batches are held or in flight.
+#[test]
+fn merged_batches_count_once_when_their_leader_is_killed() {
+    const WINDOW: Duration = Duration::from_millis(60);
+
+    super::scene(async || {
+        let mut cluster = cluster(3, store::Sync::Always, None);
+        cluster.flush_time = Duration::from_millis(2);
+        cluster.tune = |options| options.commit_window = WINDOW;
+        let mut story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();
+        story.define_task(TASK, SCRIPT).await.unwrap();
+
+        let mut unkeyed = UnkeyedWriters::default();
+        for agent in 0..3 * AGENTS {
+            let begun = Instant::now() - Duration::from_secs(agent % 3 * SECONDS_PER_MEMBER);
+            let writers = Writers { ledger: unkeyed.ledger.clone(), members: story.clients.clone(), begun };
+            unkeyed.running.spawn(writers.run_agent(agent, Chance::new(agent)));
+        }
+
+        for round in 0..12 {
+            sleep(Duration::from_secs(3)).await;
+            let past = Duration::from_nanos(engine::clock::wall().unsigned_abs() % WINDOW.as_nanos() as u64);
+            sleep(WINDOW - past + Duration::from_millis(1 + round / 2)).await;
+
+            let clients = story.clients.lock().clone();
+            let leader = until_async("a leader", async || leader(&clients, Some(0)).await).await;
+            let member = story.members.iter_mut().find(|member| member.id == leader.id).unwrap();
+            member.kill(false).await;
+            sleep(Duration::from_secs(2)).await;
+            member.start().await.unwrap();
+            story.list_clients();
+        }
+
+        unkeyed.stop().await;
+        sleep(Duration::from_secs(10)).await;
+        let mut verdict = Verdict::default();
+        unkeyed.check(&story.client().unwrap(), &mut verdict).await;
+        assert!(verdict.wrong.is_empty(), "{:?}", verdict.wrong);
+        story.close().await;
+    });
+}
+
 #[test]
 fn a_lost_and_a_doubled_write_are_found() {
     let mut ledger = Ledger::default();
