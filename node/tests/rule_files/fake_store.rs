@@ -141,7 +141,10 @@ impl FakeStore {
     }
 
     pub fn set_firing(&self, rule: &str, hosts: &[&str]) {
-        let alert = |host| json!({"state": "firing", "labels": {"alertname": rule, "host": host, "severity": "warning"}});
+        let alert = |host| {
+            let labels = json!({"alertname": rule, "host": host, "severity": "warning"});
+            json!({"state": "firing", "activeAt": "2026-01-01T00:00:00Z", "labels": labels})
+        };
         let mut state = self.state();
         state.rules = vec![json!({"name": rule})];
         state.alerts = hosts.iter().map(alert).collect();
