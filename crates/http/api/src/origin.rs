@@ -115,11 +115,14 @@ fn own_host(origin: &HeaderValue, headers: &HeaderMap) -> Result<Option<Authorit
 /// browser sends the headers of a proxy or such a body only after a preflight, which fails for pages that are
 /// not listed.
 fn is_from_proxy(method: &Method, headers: &HeaderMap) -> bool {
-    let forwarded = [X_FORWARDED_FOR, FORWARDED, VIA].iter().any(|name| headers.contains_key(name));
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     let is_simple = kind.is_empty() || SIMPLE_TYPES.iter().any(|simple| simple.eq_ignore_ascii_case(kind));
-    forwarded && (*method != Method::POST || !is_simple)
+    has_proxy_header(headers) && (*method != Method::POST || !is_simple)
+}
+
+pub(crate) fn has_proxy_header(headers: &HeaderMap) -> bool {
+    [X_FORWARDED_FOR, FORWARDED, VIA].iter().any(|name| headers.contains_key(name))
 }
 
 #[cfg(test)]

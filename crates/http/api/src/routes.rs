@@ -320,7 +320,7 @@ async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply 
 
     let handled = async {
         if route.method != Method::GET && consistency::is_on_call(&call.path) {
-            call.server = call.server.clone().for_on_call().await?;
+            call.prepare_on_call().await?;
         } else if consistency::linearizable(&call)? {
             consistency::reached(&engine).await?;
         }

@@ -233,7 +233,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
     let client = call.address();
     let is_secure = call.is_secure();
     if is_on_call {
-        call.server = call.server.for_on_call().await?;
+        call.prepare_on_call().await?;
     }
 
     let submission = Submission {

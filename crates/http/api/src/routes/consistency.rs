@@ -3,13 +3,12 @@
 
 use super::cluster::refusal;
 use crate::call::{Call, one_of};
+use crate::origin::has_proxy_header;
 use crate::reply::Reply;
-use crate::state::Server;
 use api_types::BASE;
 use engine::Engine;
 use engine::status::ClusterError;
 use http::Method;
-use std::sync::Arc;
 
 /// Routes below these read replicated state.
 const REPLICATED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
@@ -53,11 +52,13 @@ pub fn is_on_call(path: &str) -> bool {
     auth::permissions::is_on_call(path) && !path.ends_with("/alerts/resolve")
 }
 
-impl Server {
-    /// The server that accepts silences and acknowledgements, with or without quorum.
-    pub async fn for_on_call(self: Arc<Server>) -> Result<Arc<Server>, Reply> {
-        self.engine.ready_for_on_call().await.map_err(|error| refusal(&error))?;
-        Ok(self.for_reading())
+impl Call {
+    /// Switches to the server that accepts silences and acknowledgements, with or without quorum.
+    pub async fn prepare_on_call(&mut self) -> Result<(), Reply> {
+        let is_proxied = has_proxy_header(&self.parts.headers);
+        self.server.engine.ready_for_on_call(is_proxied).await.map_err(|error| refusal(&error))?;
+        self.server = self.server.clone().for_reading();
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ use catalog::{Catalog, Command, User};
 use limits::Failure;
 use member::wire;
 use model::Name;
+use status::ClusterError;
 use std::time::Duration;
 use store::{Batch, Family};
 use tokio::task::block_in_place;
@@ -29,7 +30,14 @@ pub(super) enum Phase {
 
 impl Engine {
     /// Waits until this member can accept silences and acknowledgements: it is up to date, or isolated.
-    pub async fn ready_for_on_call(&self) -> Result<(), status::ClusterError> {
+    ///
+    /// A proxy has chosen this member because it had quorum. A request that `is_proxied` therefore fails if the member is cut
+    /// off while it waits, so that its retry reaches the majority.
+    pub async fn ready_for_on_call(&self, is_proxied: bool) -> Result<(), ClusterError> {
+        if self.isolated_engine().is_some() {
+            return Ok(());
+        }
+
         let will_isolate = self
             .options()
             .isolation
@@ -46,9 +54,14 @@ impl Engine {
 
         tokio::select! {
             biased;
-            _ = self.wait_isolated() => Ok(()),
-            result = with_quorum => result,
+            _ = self.wait_isolated() => {}
+            result = with_quorum => return result,
         }
+
+        if is_proxied && !self.membership.is_last_running() {
+            return Err(ClusterError::Unavailable("this member has just lost quorum: try again".to_owned()));
+        }
+        Ok(())
     }
 
     pub(crate) async fn propose_on_call(
