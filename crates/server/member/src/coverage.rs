@@ -75,7 +75,7 @@ struct Span {
 
 /// The numbers of sampled series that have recently written to this member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Census {
+pub struct SeriesCounts {
     pub complete: usize,
     /// They have gaps.
     pub shared: usize,
@@ -85,7 +85,7 @@ pub struct Census {
     pub unjudged: usize,
 }
 
-impl Census {
+impl SeriesCounts {
     pub fn is_mostly_complete(self) -> bool {
         self.complete > self.shared + self.overdue + self.unjudged
     }
@@ -277,8 +277,8 @@ impl Coverage {
         self.baseline.0.values().filter(is_absent).count() * 2 > self.baseline.0.len()
     }
 
-    pub fn census(&self, now: Time) -> Census {
-        let mut census = Census::default();
+    pub fn count_series(&self, now: Time) -> SeriesCounts {
+        let mut counts = SeriesCounts::default();
         for (key, span) in &self.spans {
             let cadence = self.baseline.0[key];
             let silence = cadence.intervals_since(span.last, now);
@@ -288,16 +288,16 @@ impl Coverage {
 
             let share = span.spacing().map_or(1.0, |spacing| cadence.spacing as f64 / spacing as f64);
             if cadence.intervals_since(span.first, now) < JUDGED_AFTER {
-                census.unjudged += 1;
+                counts.unjudged += 1;
             } else if share < COMPLETE_SHARE {
-                census.shared += 1;
+                counts.shared += 1;
             } else if silence > OVERDUE_AFTER {
-                census.overdue += 1;
+                counts.overdue += 1;
             } else {
-                census.complete += 1;
+                counts.complete += 1;
             }
         }
-        census
+        counts
     }
 }
 

@@ -743,7 +743,8 @@ impl Cx<'_> {
     /// Requests a [`Call`]. Returns its index and sequence, which its response repeats if it is `answered`.
     pub fn call(&mut self, request: Request, answered: bool) -> (u64, u32) {
         let identity = self.next_identity();
-        let (task, node) = (self.task.clone(), self.name.clone());
+        let task = self.task.clone();
+        let node = self.name.clone();
         self.effects.calls.push(Call { identity, task, node, quiet: self.quiet, answered, request });
         (identity.index, identity.sequence)
     }

@@ -89,7 +89,8 @@ mod tests {
             let chance = Chance::new(seed);
             let mut source = SharedDirectory::default();
             let mut translation = Translation::default();
-            let (mut target, mut plain) = (Directory::default(), Directory::default());
+            let mut target = Directory::default();
+            let mut plain = Directory::default();
 
             for _ in 0..40 {
                 let tags = TagSet::new([("host", chance.below(12).to_string())]);

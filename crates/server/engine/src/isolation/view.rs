@@ -130,7 +130,7 @@ impl ViewMonitor {
         let gets_points = self.coverage.written_at.is_some_and(|at| now - at < IDLE_AFTER);
         let has_no_writers = !gets_points && self.started.elapsed() >= FIRST_WRITE_TIMEOUT;
 
-        let writers = if self.coverage.census(now).is_mostly_shared() {
+        let writers = if self.coverage.count_series(now).is_mostly_shared() {
             Writers::Shared
         } else if has_no_writers {
             Writers::Gone
@@ -165,17 +165,17 @@ impl ViewMonitor {
 
     fn is_full(&self, was_full: bool) -> bool {
         let now = self.host.recovery.clock.now();
-        let census = self.coverage.census(now);
+        let counts = self.coverage.count_series(now);
         if self.cluster.is_last_running() {
             return true;
         }
         if !was_full {
-            return census.is_mostly_complete() || self.coverage.is_only_sporadic(now);
+            return counts.is_mostly_complete() || self.coverage.is_only_sporadic(now);
         }
 
         // Silence is what deadmen must report, so it does not end a full view. During a rejoin it does, because a proxy then moves
         // the writers to the other members.
         let is_rejoining = self.cluster.lost().is_none();
-        if is_rejoining { !census.is_mostly_incomplete() } else { !census.is_mostly_shared() }
+        if is_rejoining { !counts.is_mostly_incomplete() } else { !counts.is_mostly_shared() }
     }
 }

@@ -256,10 +256,12 @@ fn merged_batches_count_once_when_their_leader_is_killed() {
         }
 
         unkeyed.stop().await;
-        sleep(Duration::from_secs(10)).await;
-        let mut verdict = Verdict::default();
-        unkeyed.check(&story.client().unwrap(), &mut verdict).await;
-        assert!(verdict.wrong.is_empty(), "{:?}", verdict.wrong);
+        until_async("each acknowledged write to count once", async || {
+            let mut verdict = Verdict::default();
+            unkeyed.check(&story.client().unwrap(), &mut verdict).await;
+            if verdict.wrong.is_empty() { Ok(()) } else { Err(format!("{:?}", verdict.wrong)) }
+        })
+        .await;
         story.close().await;
     });
 }

@@ -41,21 +41,21 @@ fn coverage() -> Coverage {
     }
 }
 
-/// The census in each second of an isolation. `arrives` gets a host and the seconds since the start.
-fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<Census> {
+/// The counts in each second of an isolation. `arrives` gets a host and the seconds since the start.
+fn isolate(arrives: impl Fn(u32, i64) -> bool) -> Vec<SeriesCounts> {
     let mut coverage = coverage();
     let mut results = Vec::new();
     for second in 0..600 {
         for (_, entry) in writes(ISOLATED_AT + second).filter(|(host, _)| arrives(*host, second)) {
             coverage.add(0, &entry);
         }
-        results.push(coverage.census((ISOLATED_AT + second) * SECOND));
+        results.push(coverage.count_series((ISOLATED_AT + second) * SECOND));
     }
     results
 }
 
-fn first_complete(results: &[Census]) -> Option<usize> {
-    results.iter().position(|census| census.is_mostly_complete())
+fn first_complete(results: &[SeriesCounts]) -> Option<usize> {
+    results.iter().position(|counts| counts.is_mostly_complete())
 }
 
 #[test]
@@ -86,11 +86,11 @@ fn the_last_writes_before_the_writers_leave_are_not_complete() {
 #[test]
 fn an_outage_of_the_writers_is_no_sign_of_other_members() {
     let results = isolate(|_, second| !(100..300).contains(&second));
-    assert!(!results.iter().any(|census| census.is_mostly_shared()));
+    assert!(!results.iter().any(|counts| counts.is_mostly_shared()));
 }
 
 #[test]
-fn the_census_follows_a_change_of_the_writers() {
+fn the_counts_follow_a_change_of_the_writers() {
     let takes_turn = |second| second / FLUSH % 3 == 0;
     assert!(isolate(|_, second| second < 300 || takes_turn(second))[450].is_mostly_shared());
     assert!(isolate(|_, second| second > 300 || takes_turn(second))[500].is_mostly_complete());
