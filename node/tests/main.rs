@@ -24,6 +24,7 @@ mod prefix;
 mod prerequisites;
 mod references;
 mod repository;
+mod rotation;
 mod routing;
 mod rule_files;
 mod stalls;
