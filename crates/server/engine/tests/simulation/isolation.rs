@@ -17,6 +17,35 @@ use test_engine::receivers::{
 use test_support::{LIMIT, until, until_async};
 
 #[test]
+fn the_majority_suspects_an_isolation_until_the_member_has_rejoined() {
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let is_suspected = async |scene: &Scene| {
+            scene.on(1, async |engine| engine.catalog().alerting().may_have_isolated_peer).await
+        };
+        scene.story.isolate(3).await;
+        until_async("the suspicion", async || is_suspected(&scene).await).await;
+
+        // Member 3 is up again, but cannot catch up, and most calls to it time out.
+        let net = &scene.story.cluster.net;
+        net.heal();
+        net.block_groups(0..=0, [3]);
+        net.slow_down(3, 1, Duration::from_secs(10));
+        for _ in 0..300 {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            assert!(scene.client(3).is_isolated().await);
+            assert!(is_suspected(&scene).await);
+        }
+
+        scene.rejoin().await;
+        until_async("the end of the suspicion", async || !is_suspected(&scene).await).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn groups_and_escalations_keep_firing_when_the_majority_returns() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;

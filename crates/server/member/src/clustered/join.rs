@@ -11,6 +11,7 @@ use cluster::{MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
 use serde::de::DeserializeOwned;
 use status::ClusterStatus;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -129,10 +130,16 @@ pub async fn monitor_quorum(member: Arc<Member>) {
 
 /// Tells the planner whether another member may be notifying in isolation: from when it is cut off until it has rejoined.
 pub async fn monitor_isolated_peers(member: Arc<Member>) {
-    let mut is_suspected = false;
+    let mut suspected = BTreeSet::new();
     loop {
-        is_suspected = member.is_peer_cut_off() || (is_suspected && member.awaits_backfill().await);
-        member.replicated().set_may_have_isolated_peer(is_suspected);
+        suspected.extend(member.down_peers());
+        for id in suspected.clone() {
+            if !member.may_be_isolated(id).await {
+                suspected.remove(&id);
+            }
+        }
+
+        member.replicated().set_may_have_isolated_peer(!suspected.is_empty());
         limits::pulse(STATUS_POLL_INTERVAL).await;
     }
 }
@@ -215,14 +222,26 @@ impl Member {
         last.has_quorum
     }
 
-    /// Whether a member that is down may be running without quorum. One whose machine refuses connections is not.
-    fn is_peer_cut_off(&self) -> bool {
+    fn down_peers(&self) -> Vec<MemberId> {
+        let catalog = self.catalog();
+        let down = catalog.members().filter(|peer| peer.status == MemberStatus::Down && peer.id != self.me());
+        down.map(|peer| peer.id).collect()
+    }
+
+    /// Whether a member that was down may be running without quorum. One whose machine refuses connections is not. One that is
+    /// up again must say so itself, because its gossip can arrive before it responds to calls.
+    async fn may_be_isolated(&self, id: MemberId) -> bool {
         let isolates =
             self.host.options.isolation.as_ref().is_some_and(|isolation| isolation.after.is_some());
-        let is_cut_off = |peer: &catalog::Member| {
-            peer.status == MemberStatus::Down && peer.id != self.me() && !self.network.is_refusing(peer.id)
-        };
-        isolates && self.catalog().members().any(is_cut_off)
+        if !isolates || self.network.is_refusing(id) {
+            return false;
+        }
+
+        match self.status_of(id) {
+            Some(MemberStatus::Down) => true,
+            Some(_) => !self.has_rejoined(id).await,
+            None => false,
+        }
     }
 
     async fn awaits_backfill(&self) -> bool {
