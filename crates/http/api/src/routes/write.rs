@@ -180,16 +180,14 @@ async fn ingest(
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
     } else {
-        engine.ready().await.map_err(Refusal::Write)?;
+        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
+        let retriable = arrival.filter(|_| !is_subscription(call));
+        engine.ready_for_client(retriable.is_some() && call.is_proxied()).await.map_err(Refusal::Write)?;
 
         let mut write = engine.write(db, rp, *precision);
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
-
-        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
-        if let Some(arrival) = arrival
-            && !is_subscription(call)
-        {
+        if let Some(arrival) = retriable {
             write.refuse_after_stall(arrival);
         }
 
