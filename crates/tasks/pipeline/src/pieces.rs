@@ -10,7 +10,7 @@ use crate::edge::Run;
 use std::collections::BTreeSet;
 
 /// Rows of the first piece of an entry for a task that multiplies points.
-const ROWS_FIRST: usize = 16;
+pub const ROWS_FIRST: usize = 16;
 
 /// A piece may have at most this many times the rows of the one before.
 const GROWTH: usize = 16;

@@ -2,13 +2,14 @@
 
 use super::backfill::Admissions;
 use super::walk::Stage;
-use super::{Shard, merge_repeated_errors};
+use super::{RunningTask, Shard, merge_repeated_errors};
 use crate::edge::{Message, Run};
 use crate::group::GroupTable;
 use crate::memory::Allowance;
 use crate::merge::merge;
 use crate::node::{Effects, Log, LogLevel, Timeliness};
-use crate::pieces::Pieces;
+use crate::pieces::{Pieces, ROWS_FIRST};
+use crate::task::Task;
 use crate::task_index::Reader;
 use crate::view::{IncomingRun, ViewContext, groups_of};
 use lambda::Env;
@@ -17,6 +18,13 @@ use std::collections::BTreeSet;
 
 /// One entry in this many is timed.
 const TIMED_EVERY: u64 = 16;
+
+/// The points of an entry for one task.
+enum Input {
+    /// Straight from the task index.
+    Dispatched(Run),
+    Selected(Pieces),
+}
 
 impl Shard {
     /// Applies an entry of the log. The identities of the events in `effects` have its `index`.
@@ -101,8 +109,13 @@ impl Shard {
     ) {
         let env = self.env(at, now);
         let admissions = Admissions::new(&self.tasks[at].task.graph, self.timeliness);
-        let mut pieces =
-            self.select(at, wanted, arrived, &admissions, (identity.index, &env, allowance), effects);
+        let input = match self.dispatch(at, wanted, arrived, now) {
+            Some(run) => Input::Dispatched(run),
+            None => {
+                let context = (identity.index, &env, allowance);
+                Input::Selected(self.select(at, wanted, arrived, &admissions, context, effects))
+            }
+        };
         let running = &mut self.tasks[at];
         let task = running.task.clone();
 
@@ -123,28 +136,36 @@ impl Shard {
         };
         let first = stage.effects.logs.len();
 
-        while let Some(piece) = pieces.next() {
-            let mut messages: Vec<Message> = Vec::with_capacity(task.operators.len());
-            messages.resize_with(task.operators.len(), Message::default);
-            let mut rows = 0;
-            for (source, parts) in task.sources.iter().zip(piece) {
-                let space = running.spaces[source.node].1;
-                messages[source.node] = join_parts(parts, &mut stage.spaces[space], stage.series);
-                rows += messages[source.node].count();
+        match input {
+            Input::Dispatched(run) => {
+                let mut messages = no_messages(&task);
+                messages[task.sources[0].node] = Message::Stream(run);
+                stage.run(running, &task, &admissions, messages);
             }
-
-            let before = stage.points.count();
-            stage.run(running, &task, &admissions, messages);
-            pieces.record_output(rows as usize, stage.points.count() - before);
+            Input::Selected(pieces) => run_pieces(&mut stage, running, &task, &admissions, pieces),
         }
-
         merge_repeated_errors(&mut stage.effects.logs, first);
-        for &Reader { source, run, .. } in wanted {
-            let view = self.tasks[at].views[source];
-            if !self.views.is_shared(view) {
-                arrived[run].forget(view);
-            }
+    }
+
+    /// The points of a task whose filter the index has decided, if they make one piece and no other task shares them. With
+    /// thousands of tasks that each get a few points, views and pieces would cost more than they save.
+    fn dispatch(&mut self, at: usize, wanted: &[Reader], arrived: &[IncomingRun], now: Time) -> Option<Run> {
+        let [Reader { run, candidates: Some(candidates), .. }] = wanted else { return None };
+        let running = &self.tasks[at];
+        let [required] = running.task.required_tags.as_deref()? else { return None };
+
+        let is_decided = required.is_complete && candidates.has_tags;
+        if !is_decided || candidates.rows.len() > ROWS_FIRST || self.views.is_shared(running.views[0]) {
+            return None;
         }
+
+        let node = running.task.sources[0].node;
+        running.task.stats(node).health.record(candidates.arrived, 0, now);
+
+        let rows = arrived[*run].rows.gather(&candidates.rows);
+        let space = &mut self.spaces[running.spaces[node].1];
+        let (groups, groups_end) = groups_of(&rows, space, &self.series);
+        Some(Run { rows, groups, groups_end })
     }
 
     /// Selects the points of an entry for the `from` nodes of a task.
@@ -200,6 +221,10 @@ impl Shard {
                     pieces.add(number, selected.run(space, &mut self.spaces[space], &self.series));
                 }
 
+                if !self.views.is_shared(running.views[number]) {
+                    arrived[run].forget(running.views[number]);
+                }
+
                 // Each `from` with its own filter has a copy of the points that pass.
                 allowance.expect(0, &task.names[source.node]);
             }
@@ -232,6 +257,33 @@ impl Shard {
         }
         pieces
     }
+}
+
+fn run_pieces(
+    stage: &mut Stage<'_>,
+    running: &mut RunningTask,
+    task: &Task,
+    admissions: &Admissions,
+    mut pieces: Pieces,
+) {
+    while let Some(piece) = pieces.next() {
+        let mut messages = no_messages(task);
+        let mut rows = 0;
+        for (source, parts) in task.sources.iter().zip(piece) {
+            let space = running.spaces[source.node].1;
+            messages[source.node] = join_parts(parts, &mut stage.spaces[space], stage.series);
+            rows += messages[source.node].count();
+        }
+
+        let before = stage.points.count();
+        stage.run(running, task, admissions, messages);
+        pieces.record_output(rows as usize, stage.points.count() - before);
+    }
+}
+
+/// An empty message for each node.
+fn no_messages(task: &Task) -> Vec<Message> {
+    std::iter::repeat_with(Message::default).take(task.operators.len()).collect()
 }
 
 fn join_parts(mut parts: Vec<Run>, space: &mut GroupTable, series: &SeriesTable) -> Message {
