@@ -1,8 +1,6 @@
 //! The procedures of docs/manual/operate/rotate-secrets.md, while alerts fire.
 
-use crate::support::{Server, Site, until};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use crate::support::{Server, Site, start_members, until};
 use test_support::http::{self, Response};
 
 const NO_INFLUXDB: &str = "[[influxdb]]\nenabled = false\n";
@@ -25,21 +23,15 @@ receivers:
       - url: URL
 ";
 
-/// A webhook whose path is its secret.
-struct Pager {
-    server: http::Server,
-    is_old_secret_revoked: Arc<AtomicBool>,
-}
+/// A webhook whose path is its secret. The old one has been revoked by the time that the host `refused` fires.
+struct Pager(http::Server);
 
 impl Pager {
     fn start() -> Pager {
-        let is_old_secret_revoked = Arc::new(AtomicBool::new(false));
-        let is_revoked = is_old_secret_revoked.clone();
-        let server = http::Server::start(move |request| {
-            let is_refused = request.target() == "/old" && is_revoked.load(Relaxed);
-            Response::status(if is_refused { 401 } else { 200 })
-        });
-        Pager { server, is_old_secret_revoked }
+        Pager(http::Server::start(|request| {
+            let is_revoked = request.target() == "/old" && request.json()["groupLabels"]["host"] == "refused";
+            Response::status(if is_revoked { 401 } else { 200 })
+        }))
     }
 
     /// The notifications that were sent with a secret, each as its host and status.
@@ -49,7 +41,7 @@ impl Pager {
             let host = body["groupLabels"]["host"].as_str().expect("a host");
             format!("{host} {}", body["status"].as_str().expect("a status"))
         };
-        let requests = self.server.requests();
+        let requests = self.0.requests();
         requests.iter().filter(|request| request.target() == format!("/{secret}")).map(describe).collect()
     }
 
@@ -59,7 +51,7 @@ impl Pager {
 }
 
 fn apply_tree(site: &Site, pager: &Pager, secret: &str) {
-    let tree = TREE.replace("URL", &format!("{}/{secret}", pager.server.url()));
+    let tree = TREE.replace("URL", &format!("{}/{secret}", pager.0.url()));
     site.kapacitor(&["routes", "apply", &site.save("alertmanager.yml", &tree)]);
 }
 
@@ -86,7 +78,6 @@ fn a_receiver_gets_recoveries_and_refused_alerts_with_its_new_secret() {
     report(&server, "earlier", 95);
     pager.wait_for("old", "earlier firing");
 
-    pager.is_old_secret_revoked.store(true, Relaxed);
     report(&server, "refused", 95);
     pager.wait_for("old", "refused firing");
 
@@ -98,23 +89,19 @@ fn a_receiver_gets_recoveries_and_refused_alerts_with_its_new_secret() {
     assert_eq!(pager.notifications("new"), ["refused firing", "earlier resolved"]);
 }
 
-fn start_cluster(sites: &[Site; 3], secret: &str) -> [Server; 3] {
-    let servers = [0, 1, 2].map(|number| {
-        let hostname = format!("m{number}");
-        let environment = [("KAPACITOR_HOSTNAME", &*hostname), ("KAPACITOR_CLUSTER_SHARED_SECRET", secret)];
-        sites[number].start_in(&environment, &[])
-    });
-    for server in &servers {
-        until("readiness", || server.request("GET", "/ready", "").status == 200);
-    }
-    servers
+fn replace_cluster_secret(site: &Site) {
+    const NEW_SECRET: &str = "shared-secret = 'c93a70f5e2d84b16a5f8e0c7d3b92a41'";
+
+    let configuration = std::fs::read_to_string(site.path("kapacitor.conf")).expect("the configuration");
+    let old = configuration.lines().find(|line| line.starts_with("shared-secret")).expect("a secret");
+    site.save("kapacitor.conf", &configuration.replace(old, NEW_SECRET));
 }
 
 #[test]
 fn tasks_and_alerts_continue_with_a_new_cluster_secret() {
     let pager = Pager::start();
     let sites = Site::cluster(NO_INFLUXDB, "shards = 1\nwithout-majority = 'stop'\n");
-    let servers = start_cluster(&sites, "5d1e8c47a9b03f62e7c4d8a1b6f09e35");
+    let servers = start_members(&sites);
     install(&sites[0], &pager);
     report(&servers[0], "a", 95);
     pager.wait_for("old", "a firing");
@@ -122,7 +109,8 @@ fn tasks_and_alerts_continue_with_a_new_cluster_secret() {
     for server in servers {
         server.terminate();
     }
-    let servers = start_cluster(&sites, "c93a70f5e2d84b16a5f8e0c7d3b92a41");
+    sites.iter().for_each(replace_cluster_secret);
+    let servers = start_members(&sites);
 
     report(&servers[1], "a", 10);
     pager.wait_for("old", "a resolved");

@@ -1,6 +1,6 @@
-//! Writes that wait while their server is paused or has no quorum.
+//! Writes that wait in the kernel while their server is paused.
 
-use crate::support::{LIMIT, Server, Site, until};
+use crate::support::{LIMIT, Server, Site, start_members, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -9,9 +9,6 @@ use std::time::Duration;
 
 /// Longer than the shortest stall.
 const STALL: Duration = Duration::from_secs(6);
-
-/// Longer than a member without quorum expects a new leader, and accepts writes for it.
-const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -51,13 +48,9 @@ fn pause(server: &Server) {
 
 /// Sends a write, and leaves its connection open.
 fn send(site: &Site, agent: &str, body: &str) -> TcpStream {
-    send_with_headers(site, &format!("User-Agent: {agent}"), body)
-}
-
-fn send_with_headers(site: &Site, headers: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", site.port())).expect("a connection");
     let request = format!(
-        "POST /write?db=d&rp=r HTTP/1.1\r\nHost: localhost\r\n{headers}\r\nContent-Length: {}\r\n\r\n{body}",
+        "POST /write?db=d&rp=r HTTP/1.1\r\nHost: localhost\r\nUser-Agent: {agent}\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(request.as_bytes()).expect("sent");
@@ -69,38 +62,6 @@ fn status(mut stream: TcpStream) -> u16 {
     stream.set_read_timeout(Some(LIMIT)).expect("a timeout");
     stream.read_exact(&mut start).expect("a response");
     String::from_utf8_lossy(&start[9..]).parse().expect("a status")
-}
-
-fn start_members(sites: &[Site; 3]) -> [Server; 3] {
-    let members = [0, 1, 2].map(|at| sites[at].start_in(&[("KAPACITOR_HOSTNAME", &format!("m{at}"))], &[]));
-    for member in &members {
-        until("readiness", || member.request("GET", "/ready", "").status == 200);
-    }
-    members
-}
-
-#[test]
-fn a_member_that_is_cut_off_refuses_the_proxied_writes_that_waited_except_subscriptions() {
-    const PROXY: &str = "X-Forwarded-For: 192.0.2.1";
-
-    let sites = Site::cluster("", "shards = 1\n");
-    let members = start_members(&sites);
-    define_sum(&members[0]);
-
-    pause(&members[1]);
-    pause(&members[2]);
-    until("the loss of quorum", || members[0].request("GET", "/health", "").status == 503);
-    sleep(ELECTION_WAIT);
-
-    let direct = send(&sites[0], "Telegraf", "m v=1 1");
-    let proxied = send_with_headers(&sites[0], PROXY, "m v=10 2");
-    let subscription =
-        send_with_headers(&sites[0], &format!("{PROXY}\r\nUser-Agent: InfluxDBClient"), "m v=100 3");
-    assert_eq!([direct, proxied, subscription].map(status), [204, 503, 204]);
-
-    let later = send_with_headers(&sites[0], PROXY, "m v=1000 4");
-    assert_eq!(status(later), 204);
-    assert_eq!(final_sum(&members[0]), 1101.0);
 }
 
 #[test]

@@ -242,6 +242,15 @@ impl Server {
     }
 }
 
+/// Starts the members of [`Site::cluster`], and waits until they are ready.
+pub fn start_members(sites: &[Site; 3]) -> [Server; 3] {
+    let members = [0, 1, 2].map(|at| sites[at].start_in(&[("KAPACITOR_HOSTNAME", &format!("m{at}"))], &[]));
+    for member in &members {
+        until("readiness", || member.request("GET", "/ready", "").status == 200);
+    }
+    members
+}
+
 impl Drop for Server {
     fn drop(&mut self) {
         // It may have ended already.

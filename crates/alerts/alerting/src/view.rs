@@ -53,7 +53,18 @@ pub(crate) struct Observation {
     interrupted_at: Option<Time>,
 }
 
-pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Observations {
+    firing: BTreeMap<AlertKey, Observation>,
+    /// The alerts that have just recovered in a partial view.
+    recovered: BTreeMap<AlertKey, Recovery>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Recovery {
+    observed_at: Time,
+    event_time: Time,
+}
 
 /// What becomes of the queued events with a partial view. All others wait.
 #[derive(Debug, Default)]
@@ -98,11 +109,20 @@ impl Alerting {
             let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
             let key = AlertKey { topic: topic.clone(), id, task };
 
-            if let Some(alert) = alert.filter(|alert| alert.is_firing()) {
+            let Some(alert) = alert.filter(|alert| alert.is_firing()) else {
+                self.observations.firing.remove(&key);
+                if self.partial_view.is_some() {
+                    let recovery = Recovery { observed_at: at, event_time: event.state.time };
+                    self.observations.recovered.insert(key, recovery);
+                }
+                continue;
+            };
+
+            // Writes that have waited for the isolation arrive in any order. A point from before the recovery shows nothing.
+            let recovery = self.observations.recovered.remove(&key);
+            if recovery.is_none_or(|recovery| recovery.event_time <= event.state.time) {
                 let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-                self.observations.insert(key, Observation { at, hold, interrupted_at: None });
-            } else {
-                self.observations.remove(&key);
+                self.observations.firing.insert(key, Observation { at, hold, interrupted_at: None });
             }
         }
     }
@@ -110,7 +130,7 @@ impl Alerting {
     /// Notes that points have bypassed this state, so no earlier observation is current. Call this while deliveries are
     /// paused.
     pub fn interrupt_observations(&mut self, now: Time) {
-        for observation in self.observations.values_mut() {
+        for observation in self.observations.firing.values_mut() {
             observation.interrupted_at = Some(now);
         }
     }
@@ -118,8 +138,9 @@ impl Alerting {
     /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an
     /// observation, so old ones are forgotten.
     pub fn age_observations(&mut self, now: Time, gets_points: bool) {
+        self.observations.recovered.retain(|_, recovery| is_current(recovery.observed_at, now));
         if !gets_points {
-            self.observations.retain(|_, observation| is_current(observation.at, now));
+            self.observations.firing.retain(|_, observation| is_current(observation.at, now));
         }
         self.holds.changed.insert(Hold::Unconfirmed);
     }
@@ -136,7 +157,7 @@ impl Alerting {
     }
 
     fn observation(&self, topic: &Name, alert: &Alert) -> Option<&Observation> {
-        self.observations.get(&AlertKey::new(topic, &Name::from(alert.state.id.as_str()), alert))
+        self.observations.firing.get(&AlertKey::new(topic, &Name::from(alert.state.id.as_str()), alert))
     }
 
     /// The hold of a partial view on an alert, for a receiver that has the level `has` of it.

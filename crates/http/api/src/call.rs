@@ -37,10 +37,6 @@ impl Call {
         crate::origin::is_secure(self.server.has_tls, &self.parts.headers)
     }
 
-    pub(crate) fn is_proxied(&self) -> bool {
-        crate::origin::has_proxy_header(&self.parts.headers)
-    }
-
     /// The address of the client.
     pub fn address(&self) -> IpAddr {
         self.parts.extensions.get::<Client>().map_or(IpAddr::from([0; 4]), Client::address)

@@ -66,22 +66,6 @@ pub fn hold_writes(engine: &Engine) {
 }
 
 impl Engine {
-    /// Waits on behalf of a request. One that `is_proxied` fails if this member becomes isolated meanwhile, while others may
-    /// be running. The proxy has chosen the member for its quorum, and hides whether the client has already retried elsewhere.
-    pub(crate) async fn unless_cut_off<T>(
-        &self,
-        is_proxied: bool,
-        waiting: impl Future<Output = T>,
-    ) -> Result<T, String> {
-        let expects_quorum = is_proxied && self.isolated_engine().is_none();
-        let result = waiting.await;
-
-        if expects_quorum && self.isolated_engine().is_some() && !self.membership.is_last_running() {
-            return Err("this member has lost quorum while the request waited: try again".to_owned());
-        }
-        Ok(result)
-    }
-
     /// Makes the transition that is due, if any: into isolation, or back into the cluster.
     async fn step(&self, settings: &IsolationOptions) -> Result<(), Failure> {
         // An old build could not read the data of an isolation, and may still have to take the directory back.

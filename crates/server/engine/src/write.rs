@@ -100,11 +100,6 @@ impl Engine {
         self.stalls.note_ready(begun, std::time::Instant::now());
         Ok(())
     }
-
-    /// Like [`Engine::ready`], for a client that retries. See `unless_cut_off` for `is_proxied`.
-    pub async fn ready_for_client(&self, is_proxied: bool) -> Result<(), WriteError> {
-        self.unless_cut_off(is_proxied, self.ready()).await.map_err(WriteError::NotReady)?
-    }
 }
 
 impl<'e> Write<'e> {

@@ -218,8 +218,7 @@ impl View {
         candidates: &Candidates,
         at: &ViewContext<'_>,
     ) -> Selection {
-        let is_all = candidates.rows.len() == run.rows.len();
-        let rows = if is_all { run.rows.clone() } else { run.rows.gather(&candidates.rows) };
+        let rows = run.gather(candidates);
         let is_decided = self.is_tags_only && candidates.has_tags;
         let (rows, failed) = if is_decided { (rows, (0, None)) } else { self.filter_rows(rows, at) };
         Selection { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
@@ -297,6 +296,11 @@ impl IncomingRun {
             series,
             selected: HashMap::new(),
         }
+    }
+
+    pub fn gather(&self, candidates: &Candidates) -> Rows {
+        let is_all = candidates.rows.len() == self.rows.len();
+        if is_all { self.rows.clone() } else { self.rows.gather(&candidates.rows) }
     }
 
     /// The selection of view `number`, which is computed once.

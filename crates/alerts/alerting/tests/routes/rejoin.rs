@@ -82,6 +82,24 @@ fn a_partial_view_needs_another_report_after_an_interruption() {
 }
 
 #[test]
+fn a_partial_view_does_not_page_for_a_point_from_before_the_recovery() {
+    for (recovered, expected) in [(72, &["90 webhook0 +a"][..]), (78, &[])] {
+        let mut story = Story::with_partial_view();
+        story.observe("first").until(20).observe("first").until(80);
+        assert_eq!(std::mem::take(&mut story.got), ["30 webhook0 +a"]);
+
+        for (level, seconds) in [(Ok, recovered), (Critical, 75)] {
+            let command = story.publication("a", level, |event| {
+                event.task = "first".into();
+                event.state.time = seconds * SECOND;
+            });
+            story.member.apply(&command).unwrap();
+        }
+        assert_eq!(story.age_observations().until(90).got, expected, "recovered at {recovered}");
+    }
+}
+
+#[test]
 fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
     let mut story = Story::with_partial_view();
     story.observe("first").until(20);

@@ -3,6 +3,7 @@
 
 use super::cluster::refusal;
 use crate::call::{Call, one_of};
+use crate::origin::has_proxy_header;
 use crate::reply::Reply;
 use api_types::BASE;
 use engine::Engine;
@@ -54,7 +55,7 @@ pub fn is_on_call(path: &str) -> bool {
 impl Call {
     /// Switches to the server that accepts silences and acknowledgements, with or without quorum.
     pub async fn prepare_on_call(&mut self) -> Result<(), Reply> {
-        let is_proxied = self.is_proxied();
+        let is_proxied = has_proxy_header(&self.parts.headers);
         self.server.engine.ready_for_on_call(is_proxied).await.map_err(|error| refusal(&error))?;
         self.server = self.server.clone().for_reading();
         Ok(())

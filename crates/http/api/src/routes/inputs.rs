@@ -220,8 +220,7 @@ async fn ingest<T: Send>(
 
     let engine: &Engine = &call.server.engine;
     let begun = Instant::now();
-    let is_proxied = arrival.is_some() && call.is_proxied();
-    engine.ready_for_client(is_proxied).await.map_err(|error| engine_refusal(&error))?;
+    engine.ready().await.map_err(|error| engine_refusal(&error))?;
     let waited = begun.elapsed();
 
     let mut memory = call.server.body_memory.reserve();

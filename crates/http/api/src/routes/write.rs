@@ -180,14 +180,16 @@ async fn ingest(
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
     } else {
-        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
-        let retriable = arrival.filter(|_| !is_subscription(call));
-        engine.ready_for_client(retriable.is_some() && call.is_proxied()).await.map_err(Refusal::Write)?;
+        engine.ready().await.map_err(Refusal::Write)?;
 
         let mut write = engine.write(db, rp, *precision);
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
-        if let Some(arrival) = retriable {
+
+        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
+        if let Some(arrival) = arrival
+            && !is_subscription(call)
+        {
             write.refuse_after_stall(arrival);
         }
 

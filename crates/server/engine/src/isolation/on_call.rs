@@ -30,14 +30,14 @@ pub(super) enum Phase {
 
 impl Engine {
     /// Waits until this member can accept silences and acknowledgements: it is up to date, or isolated.
-    /// See `unless_cut_off` for `is_proxied`.
+    ///
+    /// A proxy has chosen this member because it had quorum. A request that `is_proxied` therefore fails if the member is cut
+    /// off while it waits, so that its retry reaches the majority.
     pub async fn ready_for_on_call(&self, is_proxied: bool) -> Result<(), ClusterError> {
-        self.unless_cut_off(is_proxied, self.up_to_date_or_isolated())
-            .await
-            .map_err(ClusterError::Unavailable)?
-    }
+        if self.isolated_engine().is_some() {
+            return Ok(());
+        }
 
-    async fn up_to_date_or_isolated(&self) -> Result<(), ClusterError> {
         let will_isolate = self
             .options()
             .isolation
@@ -54,9 +54,14 @@ impl Engine {
 
         tokio::select! {
             biased;
-            _ = self.wait_isolated() => Ok(()),
-            result = with_quorum => result,
+            _ = self.wait_isolated() => {}
+            result = with_quorum => return result,
         }
+
+        if is_proxied && !self.membership.is_last_running() {
+            return Err(ClusterError::Unavailable("this member has just lost quorum: try again".to_owned()));
+        }
+        Ok(())
     }
 
     pub(crate) async fn propose_on_call(

@@ -256,12 +256,10 @@ fn merged_batches_count_once_when_their_leader_is_killed() {
         }
 
         unkeyed.stop().await;
-        until_async("each acknowledged write to count once", async || {
-            let mut verdict = Verdict::default();
-            unkeyed.check(&story.client().unwrap(), &mut verdict).await;
-            if verdict.wrong.is_empty() { Ok(()) } else { Err(format!("{:?}", verdict.wrong)) }
-        })
-        .await;
+        sleep(Duration::from_secs(10)).await;
+        let mut verdict = Verdict::default();
+        unkeyed.check(&story.client().unwrap(), &mut verdict).await;
+        assert!(verdict.wrong.is_empty(), "{:?}", verdict.wrong);
         story.close().await;
     });
 }

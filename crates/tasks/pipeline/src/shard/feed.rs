@@ -162,7 +162,7 @@ impl Shard {
         let node = running.task.sources[0].node;
         running.task.stats(node).health.record(candidates.arrived, 0, now);
 
-        let rows = arrived[*run].rows.gather(&candidates.rows);
+        let rows = arrived[*run].gather(candidates);
         let space = &mut self.spaces[running.spaces[node].1];
         let (groups, groups_end) = groups_of(&rows, space, &self.series);
         Some(Run { rows, groups, groups_end })

@@ -71,8 +71,10 @@ fn random_series(chance: &Chance) -> Vec<Series> {
 
 fn random_entry(chance: &Chance, clock: i64) -> Entry {
     let run = |(at, name): (u32, &str)| {
-        let series: Vec<u32> = (0..=chance.below(6)).map(|_| at * 20 + chance.below(20) as u32).collect();
-        let mut run = run_of(name, series, clock, at * 10);
+        // A long run gives a task more points than are dispatched directly.
+        let last = chance.below(if chance.one_in(5) { 100 } else { 6 });
+        let series: Vec<u32> = (0..=last).map(|_| at * 20 + chance.below(20) as u32).collect();
+        let mut run = run_of(name, series, clock, at * 100);
         if chance.one_in(30) {
             run.fields.push(("s".into(), Column::from(vec![1.0; run.times.len()])));
         }
