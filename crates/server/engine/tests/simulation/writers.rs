@@ -99,8 +99,15 @@ pub async fn send(
     lines: String,
     prepare: impl FnOnce(&mut engine::Write<'_>) + Send + 'static,
 ) -> Result<(), String> {
+    let connection = Arc::new(());
+    let server_side = Arc::downgrade(&connection);
     let written = client.ask(move |engine| async move {
         engine.ready().await?;
+        // The HTTP server drops a request that is still waiting for this when its client closes the connection.
+        if server_side.strong_count() == 0 {
+            return Ok(());
+        }
+
         let mut write = engine.write("db", "rp", line::Precision::Second);
         prepare(&mut write);
         write.feed(lines.as_bytes());
