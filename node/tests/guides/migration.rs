@@ -3,7 +3,7 @@
 
 use super::manual::{MANUAL_DIR, Reader, timeless};
 use super::script::{blocks_of, fits};
-use crate::support::{Server, Site, free_port, start, until};
+use crate::support::{ChildGuard, Server, Site, free_port, start, until};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -23,9 +23,16 @@ struct Guide {
     here: Vec<(&'static str, String)>,
 }
 
+fn read_page(name: &str) -> String {
+    std::fs::read_to_string(format!("{MANUAL_DIR}/start/{name}.md")).expect("a page")
+}
+
 impl Guide {
     fn open(name: &str) -> Guide {
-        let page = std::fs::read_to_string(format!("{MANUAL_DIR}/start/{name}.md")).expect("a page");
+        Guide::of(read_page(name))
+    }
+
+    fn of(page: String) -> Guide {
         let step = |rest: &str| {
             let lines = rest
                 .lines()
@@ -217,6 +224,25 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     assert!(old_site.kapacitor(&["list", "topic-handlers"]).contains("chat"));
 }
 
+#[test]
+fn a_migration_without_a_trial_repeats_no_alert() {
+    let receiver = http::Server::start(|_| Response::status(200));
+    let site = Site::new();
+    site.configure("[[influxdb]]\nenabled = false\n");
+    let server = site.start();
+
+    let mut guide = Guide::open("migrate-from-kapacitor");
+    guide.here = vec![("/var/lib/kapacitor/kapacitor.db", "stopped.db".to_owned())];
+    guide.reader.run(&format!("KAPACITOR_URL=http://127.0.0.1:{}", site.port()));
+    guide.save("stopped.db", kapacitor_db(&receiver.url(), &["disk/db01"]));
+    guide.mentioned("kapacitorctl import /var/lib/kapacitor/kapacitor.db");
+
+    server.write("telegraf", "autogen", "disk,host=db01 v=9");
+    server.write("telegraf", "autogen", "disk,host=db01 v=1");
+    until("a notification", || !receiver.requests().is_empty());
+    assert_eq!(receiver.requests()[0].json()["level"], "OK");
+}
+
 const PROMETHEUS_RULES: &str = "
 groups:
   - name: hosts
@@ -237,30 +263,89 @@ fn prometheus_yml(rules: &str, target: &str, alertmanager: &str) -> String {
     configuration.to_string()
 }
 
+/// The section of the guide that needs no trial.
+const LIVE_SECTION: &str = "## If Farad is already live";
+
+/// A host whose disk is full at first, and a pager.
+struct Monitored {
+    disk_used: Arc<AtomicU32>,
+    exporter: http::Server,
+    pager: http::Server,
+    site: Site,
+    /// The paths of Prometheus' rules and Alertmanager's configuration.
+    rules: String,
+    tree: String,
+}
+
+impl Monitored {
+    fn start() -> Monitored {
+        let disk_used = Arc::new(AtomicU32::new(95));
+        let scraped = disk_used.clone();
+        let exporter = http::Server::start(move |_| {
+            let sample = format!("disk_used {}\n", scraped.load(Relaxed));
+            Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], sample)
+        });
+        let pager = http::Server::start(|_| Response::status(200));
+
+        let site = Site::new();
+        let rules = site.save("node.yml", PROMETHEUS_RULES);
+        let tree = json!({
+            "route": {"receiver": "pager", "group_wait": "0s", "group_interval": "1s"},
+            "receivers": [{"name": "pager", "webhook_configs": [{"url": pager.url()}]}],
+        });
+        let tree = site.save("alertmanager.yml", &tree.to_string());
+        Monitored { disk_used, exporter, pager, site, rules, tree }
+    }
+
+    fn pages(&self) -> Vec<Value> {
+        self.pager.requests().iter().map(|page| page.json()["status"].clone()).collect()
+    }
+
+    /// `None` if Prometheus is not installed.
+    fn start_prometheus(&self, address: &str, alertmanager: &str) -> Option<ChildGuard> {
+        let configuration = prometheus_yml(&self.rules, &self.exporter.address().to_string(), alertmanager);
+        let arguments = [
+            format!("--config.file={}", self.site.save("prometheus.yml", &configuration)),
+            format!("--storage.tsdb.path={}", self.site.path("tsdb").display()),
+            format!("--web.listen-address={address}"),
+            "--web.enable-remote-write-receiver".to_owned(),
+        ];
+        start("prometheus", "prometheus", &arguments)
+    }
+
+    /// A part of the guide, for a Farad at `site`. Returns it with the configuration that the guide shows.
+    fn guide(&self, part: &str, site: &Site, prometheus_address: String) -> (Guide, String) {
+        let address = format!("127.0.0.1:{}", site.port());
+        let mut guide = Guide::of(part.to_owned());
+        guide.reader.run(&format!("KAPACITOR_URL=http://{address}"));
+        guide.here = vec![
+            ("prometheus:9090", prometheus_address),
+            ("localhost:9092", address),
+            ("/etc/alertmanager/alertmanager.yml", self.tree.clone()),
+            ("/etc/prometheus/rules/*.yml", self.rules.clone()),
+            ("-for 24h", "-for 2s -every 200ms 2> /dev/null".to_owned()),
+            ("import silences.json", "import silences.json > /dev/null 2>&1".to_owned()),
+        ];
+
+        let blocks = blocks_of(&Path::new(MANUAL_DIR).join("start/switch-from-prometheus.md"));
+        let configuration = guide.put_here(&blocks[0].text) + "[[influxdb]]\nenabled = false\n";
+        (guide, configuration)
+    }
+
+    fn assert_only_the_recovery_follows(&self) {
+        self.disk_used.store(50, Relaxed);
+        until("the recovery", || self.pages().len() > 1);
+        assert_eq!(self.pages(), ["firing", "resolved"]);
+    }
+}
+
 #[test]
 fn the_switch_from_prometheus_repeats_no_page() {
-    let disk_used = Arc::new(AtomicU32::new(95));
-    let scraped = disk_used.clone();
-    let exporter = http::Server::start(move |_| {
-        let sample = format!("disk_used {}\n", scraped.load(Relaxed));
-        Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], sample)
-    });
-    let pager = http::Server::start(|_| Response::status(200));
-    let pages =
-        || -> Vec<Value> { pager.requests().iter().map(|page| page.json()["status"].clone()).collect() };
-
-    let old_site = Site::new();
-    let rules = old_site.save("node.yml", PROMETHEUS_RULES);
-    let tree = json!({
-        "route": {"receiver": "pager", "group_wait": "0s", "group_interval": "1s"},
-        "receivers": [{"name": "pager", "webhook_configs": [{"url": pager.url()}]}],
-    });
-    let tree = old_site.save("alertmanager.yml", &tree.to_string());
-
+    let monitored = Monitored::start();
     let alertmanager_address = format!("127.0.0.1:{}", free_port());
     let arguments = [
-        format!("--config.file={tree}"),
-        format!("--storage.path={}", old_site.path("alertmanager").display()),
+        format!("--config.file={}", monitored.tree),
+        format!("--storage.path={}", monitored.site.path("alertmanager").display()),
         format!("--web.listen-address={alertmanager_address}"),
         "--cluster.listen-address=".to_owned(),
     ];
@@ -269,34 +354,19 @@ fn the_switch_from_prometheus_repeats_no_page() {
     };
 
     let prometheus_address = format!("127.0.0.1:{}", free_port());
-    let configuration = prometheus_yml(&rules, &exporter.address().to_string(), &alertmanager_address);
-    let arguments = [
-        format!("--config.file={}", old_site.save("prometheus.yml", &configuration)),
-        format!("--storage.tsdb.path={}", old_site.path("tsdb").display()),
-        format!("--web.listen-address={prometheus_address}"),
-        "--web.enable-remote-write-receiver".to_owned(),
-    ];
-    let Some(_prometheus) = start("prometheus", "prometheus", &arguments) else { return };
+    let Some(_prometheus) = monitored.start_prometheus(&prometheus_address, &alertmanager_address) else {
+        return;
+    };
 
+    let page = read_page("switch-from-prometheus");
+    let (with_trial, _) = page.split_once(LIVE_SECTION).expect("the section");
     let new_site = Site::new();
-    let new_address = format!("127.0.0.1:{}", new_site.port());
-    let mut guide = Guide::open("switch-from-prometheus");
-    guide.here = vec![
-        ("prometheus:9090", prometheus_address),
-        ("alertmanager:9093", alertmanager_address),
-        ("localhost:9092", new_address.clone()),
-        ("/etc/alertmanager/alertmanager.yml", tree),
-        ("/etc/prometheus/rules/*.yml", rules),
-        ("-for 24h", "-for 2s -every 200ms 2> /dev/null".to_owned()),
-        ("import silences.json", "import silences.json > /dev/null 2>&1".to_owned()),
-    ];
-    guide.reader.run(&format!("KAPACITOR_URL=http://{new_address}"));
-
-    let blocks = blocks_of(&Path::new(MANUAL_DIR).join("start/switch-from-prometheus.md"));
-    new_site.configure(&(guide.put_here(&blocks[0].text) + "[[influxdb]]\nenabled = false\n"));
+    let (mut guide, configuration) = monitored.guide(with_trial, &new_site, prometheus_address);
+    guide.here.push(("alertmanager:9093", alertmanager_address));
+    new_site.configure(&configuration);
     let new = new_site.start();
 
-    until("Alertmanager's page", || pages() == ["firing"]);
+    until("Alertmanager's page", || monitored.pages() == ["firing"]);
     let add_silence =
         "amtool --alertmanager.url=http://alertmanager:9093 silence add -a ann -c patching host=db2";
     let (printed, succeeded) = guide.reader.run(&guide.put_here(add_silence));
@@ -316,8 +386,33 @@ fn the_switch_from_prometheus_repeats_no_page() {
     guide.step("trial end", true);
     assert_eq!(guide.steps.next(), None);
     drop(alertmanager);
+    monitored.assert_only_the_recovery_follows();
+}
 
-    disk_used.store(50, Relaxed);
-    until("the recovery", || pages().len() > 1);
-    assert_eq!(pages(), ["firing", "resolved"]);
+#[test]
+fn the_switch_of_a_live_server_repeats_no_page() {
+    let monitored = Monitored::start();
+    let page = read_page("switch-from-prometheus");
+    let (_, without_trial) = page.split_once(LIVE_SECTION).expect("the section");
+
+    let site = Site::new();
+    let prometheus_address = format!("127.0.0.1:{}", free_port());
+    let (mut guide, configuration) = monitored.guide(without_trial, &site, prometheus_address.clone());
+    site.configure(&configuration.replace("trial = true", ""));
+    let server = site.start();
+    site.kapacitor(&["routes", "apply", &monitored.tree]);
+
+    let address = format!("127.0.0.1:{}", site.port());
+    let Some(_prometheus) = monitored.start_prometheus(&prometheus_address, &address) else { return };
+    until("the page for Prometheus' alert", || monitored.pages() == ["firing"]);
+
+    let has_own_alert = || server.request("GET", "/api/v1/alerts", "").body.contains("firing");
+    guide.step("-shadow", true);
+    until("the shadow alert", has_own_alert);
+    guide.step("compare", false);
+    guide.step("rules apply", true);
+    assert_eq!(guide.steps.next(), None);
+
+    until("both copies of the alert", || firing(&server) == 2);
+    monitored.assert_only_the_recovery_follows();
 }
