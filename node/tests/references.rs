@@ -8,6 +8,7 @@ mod configuration;
 mod lambdas;
 mod limits;
 mod metrics;
+mod routes;
 mod templates;
 
 use crate::surface::source;
