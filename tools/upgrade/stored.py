@@ -110,6 +110,11 @@ EXCLUSIONS = [
     ),
     (
         "bd428ea9-isolated",
+        r"restart /tasks/join_fill/",
+        "On a slow machine the check outlasts the idle timeout of this node, also in the release. The later stages compare it.",
+    ),
+    (
+        "bd428ea9-isolated",
         r"\w+ incidents\[webhook/flaky .*\]: \[('[^']*')(, \1){0,2}(|, '[^']*')\], expected \[\1(, \1){0,2}\3\]$",
         "Both sides of the partition had this notification pending. Each may send it, and one correction may follow, so the "
         "number of copies also varies between runs of the release.",
