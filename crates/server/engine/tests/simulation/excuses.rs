@@ -27,7 +27,7 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
             }
-            Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
+            Excuse::UnflushedPointLost => (GUARANTEES, "Up to the last second of points"),
         }
     }
 
