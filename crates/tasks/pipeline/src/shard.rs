@@ -10,6 +10,7 @@ mod latest;
 mod lifetime;
 mod moving;
 mod observed;
+mod prefetch;
 mod queries;
 mod rule_groups;
 mod scaled;

@@ -67,10 +67,13 @@ impl Shard {
             }
         }
 
-        let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
+        let readers = self.tasks.readers(&arrived, &self.series, entry.clock);
         self.set_idle_clock(entry.clock);
 
-        for wanted in wanted.chunk_by(|a, b| a.slot == b.slot) {
+        let mut next = 0;
+        for wanted in readers.chunk_by(|a, b| a.slot == b.slot) {
+            next += wanted.len();
+            self.tasks.prefetch(&readers, next);
             self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
         }
         if timeliness == Timeliness::Live {
