@@ -363,16 +363,6 @@ impl Planner {
         }
     }
 
-    /// Takes this member's unrecorded deliveries, directly after a merge. They will enter the log after the merged deliveries,
-    /// but may have arrived before them.
-    pub fn doubt_unrecorded(&mut self, state: &Alerting, deliveries: &[DeliveryId]) {
-        for key in deliveries.iter().filter_map(|id| state.contradicted_by_merge(*id)) {
-            // The doubt must hold even if the delivery is recorded first.
-            let content = Content { revision: u64::MAX, ..Content::default() };
-            self.record(&key, Outcome::Uncertain(content), state.clock);
-        }
-    }
-
     fn record(&mut self, key: &GroupKey, outcome: Outcome, at: Time) {
         self.record_holds(key, at);
         self.add_result(key, outcome, at);

@@ -53,18 +53,7 @@ pub(crate) struct Observation {
     interrupted_at: Option<Time>,
 }
 
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Observations {
-    firing: BTreeMap<AlertKey, Observation>,
-    /// The alerts that have just recovered in a partial view.
-    recovered: BTreeMap<AlertKey, Recovery>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Recovery {
-    observed_at: Time,
-    event_time: Time,
-}
+pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
 
 /// What becomes of the queued events with a partial view. All others wait.
 #[derive(Debug, Default)]
@@ -109,20 +98,11 @@ impl Alerting {
             let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
             let key = AlertKey { topic: topic.clone(), id, task };
 
-            let Some(alert) = alert.filter(|alert| alert.is_firing()) else {
-                self.observations.firing.remove(&key);
-                if self.partial_view.is_some() {
-                    let recovery = Recovery { observed_at: at, event_time: event.state.time };
-                    self.observations.recovered.insert(key, recovery);
-                }
-                continue;
-            };
-
-            // Writes that have waited for the isolation arrive in any order. A point from before the recovery shows nothing.
-            let recovery = self.observations.recovered.remove(&key);
-            if recovery.is_none_or(|recovery| recovery.event_time <= event.state.time) {
+            if let Some(alert) = alert.filter(|alert| alert.is_firing()) {
                 let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-                self.observations.firing.insert(key, Observation { at, hold, interrupted_at: None });
+                self.observations.insert(key, Observation { at, hold, interrupted_at: None });
+            } else {
+                self.observations.remove(&key);
             }
         }
     }
@@ -130,7 +110,7 @@ impl Alerting {
     /// Notes that points have bypassed this state, so no earlier observation is current. Call this while deliveries are
     /// paused.
     pub fn interrupt_observations(&mut self, now: Time) {
-        for observation in self.observations.firing.values_mut() {
+        for observation in self.observations.values_mut() {
             observation.interrupted_at = Some(now);
         }
     }
@@ -138,9 +118,8 @@ impl Alerting {
     /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an
     /// observation, so old ones are forgotten.
     pub fn age_observations(&mut self, now: Time, gets_points: bool) {
-        self.observations.recovered.retain(|_, recovery| is_current(recovery.observed_at, now));
         if !gets_points {
-            self.observations.firing.retain(|_, observation| is_current(observation.at, now));
+            self.observations.retain(|_, observation| is_current(observation.at, now));
         }
         self.holds.changed.insert(Hold::Unconfirmed);
     }
@@ -157,7 +136,7 @@ impl Alerting {
     }
 
     fn observation(&self, topic: &Name, alert: &Alert) -> Option<&Observation> {
-        self.observations.firing.get(&AlertKey::new(topic, &Name::from(alert.state.id.as_str()), alert))
+        self.observations.get(&AlertKey::new(topic, &Name::from(alert.state.id.as_str()), alert))
     }
 
     /// The hold of a partial view on an alert, for a receiver that has the level `has` of it.
@@ -211,24 +190,10 @@ impl Alerting {
         }
 
         let mut selection = QueueSelection::default();
-        for (key, queue) in &queues {
-            if let [ending, repeated, ..] = &queue[..]
-                && self.is_repeated_by_old_point(key, ending, repeated)
-            {
-                selection.obsolete.extend([ending.id, repeated.id]);
-            } else {
-                self.select_of_alert(view, queue, now, &mut selection);
-            }
+        for queue in queues.values() {
+            self.select_of_alert(view, queue, now, &mut selection);
         }
         Some(selection)
-    }
-
-    /// Writes that have waited for the isolation can arrive out of order, or twice. One point then ends a level that the
-    /// receiver has, and the next one raises it again, although either of them goes back in time.
-    fn is_repeated_by_old_point(&self, key: &GroupKey, ending: &Delivery, repeated: &Delivery) -> bool {
-        let Some(sent) = self.log.get(key).sent else { return false };
-        let times = [sent.time, ending.event.state.time, repeated.event.state.time];
-        !times.is_sorted() && repeated.event.state.level == sent.level && repeated.event.via.is_empty()
     }
 
     fn select_of_alert(

@@ -204,6 +204,11 @@ impl Deliverer {
         self.shared.handlers.load().ready_methods()
     }
 
+    /// How long one attempt of a handler may take. `None` if it cannot make any.
+    pub fn timeout(&self, handler: &HandlerSpec) -> Option<Duration> {
+        Some(self.shared.handlers.load().build(handler).ok()?.limits().timeout)
+    }
+
     /// Tests a service and returns why it failed. `None` if no service has this name.
     pub async fn test_service(&self, name: &str, options: &Options) -> Option<Result<(), String>> {
         let handlers = self.shared.handlers.load_full();
@@ -340,13 +345,6 @@ impl Deliverer {
     /// The deliveries whose current attempts have no result yet.
     pub fn in_flight(&self) -> Vec<Delivery> {
         self.shared.lanes.lock().values().flat_map(|lane| lane.in_flight()).collect()
-    }
-
-    pub fn in_flight_or_unreported(&self) -> Vec<DeliveryId> {
-        // In this order, so that an attempt that succeeds meanwhile is not missed.
-        let mut ids: Vec<_> = self.in_flight().iter().map(|delivery| delivery.id).collect();
-        ids.extend(self.shared.unreported.lock().keys());
-        ids
     }
 
     /// The deliveries of [`Self::unreported`] with these IDs.

@@ -102,6 +102,8 @@ pub mod kind {
     pub const FAILED_SCRAPES: u32 = 49;
     /// Asks which rows of a table select a series.
     pub const ROW_USE: u32 = 50;
+    /// For how long a member has had quorum.
+    pub const QUORUM_TIME: u32 = 51;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -11,12 +11,13 @@ use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
 use crate::{effect_requests, isolation, trial};
 use member::error::Error;
+use member::merge::MERGE_DELAY;
 use member::open::MemberParts;
 use member::options::Options;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use store::DataDir;
 use tokio::sync::watch;
 
@@ -27,11 +28,17 @@ impl Engine {
         let MemberParts { host, membership, cluster, threads, requests, reported } =
             member::open::open(options, &data_dir)?;
         let stalls = Arc::new(Stalls::default());
+
+        // The wait at a shard's leader counts against the configured window.
+        let configured = host.options.commit_window;
+        let merge_delay = if cluster.is_some() { MERGE_DELAY.min(configured / 2) } else { Duration::ZERO };
+        let commit_window = configured - merge_delay;
+
         let engine = Arc::new_cyclic(|weak| Engine {
             weak: weak.clone(),
             scripts: ScriptQueue::new(host.options.memory),
             deliverer: host.replicated.deliverer.clone(),
-            group_commit: GroupCommit::new(membership.clone(), stalls.clone(), host.options.commit_window),
+            group_commit: GroupCommit::new(membership.clone(), stalls.clone(), commit_window),
             retries: Retries::start(host.clone(), membership.clone(), stalls.clone()),
             stalls,
             host,
@@ -49,6 +56,7 @@ impl Engine {
             started: Instant::now(),
             isolated: watch::Sender::default(),
             on_call: tokio::sync::Mutex::default(),
+            last_request: Mutex::new(Instant::now()),
             force_standalone: watch::Sender::default(),
             reported,
             runtime: tokio::runtime::Handle::current(),

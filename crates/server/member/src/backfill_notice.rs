@@ -1,4 +1,4 @@
-//! Notifies the leaders of all shards of a backfill. Deadmen do not count its points, so they must not judge its time.
+//! Notifies the leaders of all shards of a backfill. Deadmen do not count its old points, so they must not judge its time.
 
 use crate::calls::{Call, Envelope};
 use crate::host::Host;

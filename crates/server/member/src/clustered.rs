@@ -100,7 +100,6 @@ pub struct Member {
     carrier: Arc<Relay>,
     observations: Mutex<health::Observations>,
     duty_leases: Mutex<leases::DutyLeases>,
-    late_deliveries: Mutex<late::Watched>,
     /// The result of the comparison of clocks that startup waits for.
     first_comparison: OnceCell<usize>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
@@ -109,6 +108,8 @@ pub struct Member {
     loopback_senders: Vec<Arc<Sender>>,
     /// Whether the local catalog is up to date.
     current: watch::Sender<bool>,
+    /// When `current` was last set.
+    current_since: Mutex<Instant>,
     /// Whether it has been up to date at any time since startup.
     caught_up: AtomicBool,
     /// When quorum was lost.
@@ -216,11 +217,11 @@ impl Member {
             network,
             carrier,
             observations: Mutex::default(),
-            late_deliveries: Mutex::default(),
             duty_leases: Mutex::default(),
             first_comparison: OnceCell::new(),
             replicas: RwLock::default(),
             current: watch::Sender::new(false),
+            current_since: Mutex::new(Instant::now()),
             caught_up: AtomicBool::new(false),
             lost: Mutex::default(),
             writable_since: Mutex::new(Instant::now()),

@@ -15,6 +15,7 @@ use frozen::Levels;
 use limits::{Failure, permanent, transient};
 use model::{TagSet, Time};
 use pipeline::node::Isolation;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shard::clock::wall;
 use shard::entry::{group, kind};
@@ -38,6 +39,9 @@ const SERIES: &[u8] = b"series";
 
 /// Key of the [`Baseline`]. A copy that an earlier release has made lacks it.
 const BASELINE: &[u8] = b"baseline";
+
+/// Key of [`Isolation::published`]. A copy that an earlier release has made lacks it.
+const PUBLISHED: &[u8] = b"published";
 
 /// See [`Isolation::series`].
 pub(crate) type RecentSeries = Vec<(TagSet, i64)>;
@@ -107,6 +111,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
             .forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
 
+    let published = published_indexes(&catalog, host.options.shards);
     let member = host.replicated.me;
     let now = host.options.clock.wall();
     frozen::upgrade_copy(&mut catalog, now);
@@ -146,6 +151,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     );
 
     batch.put(Family::Raft, SERIES, crate::wire::encode(&recent_series(host, lost)));
+    batch.put(Family::Raft, PUBLISHED, crate::wire::encode(&published));
     let baseline = Baseline::read(&host.recovery.log, host.options.shards);
     batch.put(Family::Raft, BASELINE, crate::wire::encode(&baseline));
     state.write(&batch, true)?;
@@ -153,6 +159,15 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     // The merge reports them, in order with later deliveries.
     host.replicated.forget_reported(delivered);
     Ok(())
+}
+
+/// See [`Isolation::published`].
+fn published_indexes(catalog: &Catalog, shards: u32) -> Vec<u64> {
+    let alerting = catalog.alerting();
+    if alerting.rejoins.is_active() {
+        return Vec::new();
+    }
+    (0..shards).map(|shard| alerting.marks.last_taken_index(shard)).collect()
 }
 
 /// The series that deadmen may watch, as far as they were written to this member.
@@ -177,14 +192,20 @@ fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
 }
 
 pub(crate) fn isolation(state: &State) -> Result<Isolation, Failure> {
-    let series = state.get(Family::Raft, SERIES).map_err(Failure::transient)?;
-    let series: Option<RecentSeries> = series.map(|bytes| crate::wire::decode(&bytes)).transpose()?;
-    Ok(Isolation { first: Begin::load(state)?.first, series: series.unwrap_or_default() })
+    Ok(Isolation {
+        first: Begin::load(state)?.first,
+        series: load_or_default(state, SERIES)?,
+        published: load_or_default(state, PUBLISHED)?,
+    })
 }
 
 pub fn baseline(state: &State) -> Result<Baseline, Failure> {
-    let bytes = state.get(Family::Raft, BASELINE).map_err(Failure::transient)?;
-    bytes.map_or(Ok(Baseline::default()), |bytes| crate::wire::decode(&bytes))
+    load_or_default(state, BASELINE)
+}
+
+fn load_or_default<T: DeserializeOwned + Default>(state: &State, key: &[u8]) -> Result<T, Failure> {
+    let bytes = state.get(Family::Raft, key).map_err(Failure::transient)?;
+    bytes.map_or(Ok(T::default()), |bytes| crate::wire::decode(&bytes))
 }
 
 /// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.

@@ -72,6 +72,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::backfill_notice::Backfilling>(samples, "Backfilling");
+    call::<crate::clustered::gather::GetQuorumTime>(samples, "GetQuorumTime");
     call::<crate::renewal::Renew>(samples, "Renew");
     call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
     call::<crate::trial::GetWithheld>(samples, "GetWithheld");
@@ -91,5 +92,6 @@ fn stored(samples: &mut Samples) {
     samples.constants("isolation key", "server/member/src/fork.rs");
     message::<crate::fork::Begin>(samples, "start of isolation");
     message::<crate::fork::RecentSeries>(samples, "series before the isolation");
+    message::<Vec<u64>>(samples, "published indexes before the isolation");
     message::<crate::coverage::Baseline>(samples, "cadences before the isolation");
 }

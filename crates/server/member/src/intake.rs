@@ -1,7 +1,7 @@
 //! Orders the entries of a shard's log and proposes them. The intake is closed while another member leads the shard.
 
 use crate::journal::{Journal, PendingProposal};
-use crate::merge::MergedWrites;
+use crate::merge::{MERGE_DELAY, MergedWrites};
 use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, join_all, ready};
@@ -35,9 +35,6 @@ const TAIL_BYTES_MAX: u64 = 64 << 20;
 
 /// A backfill counts as finished this long after its last write.
 const BACKFILL_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// How long the batch of a commit window waits for those of the other members.
-const MERGE_DELAY: Duration = Duration::from_millis(2);
 
 /// Resolves when a write is committed.
 pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;

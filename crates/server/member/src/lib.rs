@@ -22,6 +22,7 @@ pub mod freeing;
 mod golden;
 mod held_reports;
 pub mod host;
+mod in_flight;
 mod intake;
 mod journal;
 pub mod latest;

@@ -6,6 +6,10 @@ use model::{Entry, NamedWrite, Origin, SourceRun};
 use shard::entry::WriteId;
 use shard::running::POINTS_PER_PART;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long the batch of a commit window waits for those of the other members.
+pub const MERGE_DELAY: Duration = Duration::from_millis(2);
 
 /// A batch has little more than 256 KiB of text, so this many stay far below the size limit of an entry.
 const WRITES_MAX: usize = 16;

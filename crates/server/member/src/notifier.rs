@@ -99,11 +99,6 @@ impl Notifier {
         self.state.lock().changes.append(catalog.take_plan_inputs());
     }
 
-    /// See [`Planner::doubt_unrecorded`]. The next [`Self::follow`] announces the results.
-    pub fn doubt_unrecorded(&self, catalog: &Catalog, deliveries: &[DeliveryId]) {
-        self.state.lock().planner.doubt_unrecorded(catalog.alerting(), deliveries);
-    }
-
     /// Passes the collected changes to the planner.
     pub fn follow(&self, catalog: &Catalog) {
         self.with_catalog(catalog, |_, _, _| ());

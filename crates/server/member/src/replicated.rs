@@ -2,6 +2,7 @@
 
 use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
+use crate::in_flight::InFlightElsewhere;
 use crate::leases::Leases;
 use crate::notifier::Notifier;
 use crate::timers::{self, Observation, Timers};
@@ -32,6 +33,7 @@ pub struct ReplicatedState {
     pub catalog: RwLock<Catalog>,
     pub(crate) store: CatalogStore,
     pub leases: Leases,
+    pub(crate) in_flight: InFlightElsewhere,
     /// Why this build cannot apply the catalog's log any further. The member must stop.
     pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
@@ -97,6 +99,7 @@ impl ReplicatedState {
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             leases: Leases::new(&catalog),
+            in_flight: InFlightElsewhere::default(),
             catalog: RwLock::new(catalog),
             store,
             unreadable: OnceLock::new(),
@@ -124,11 +127,6 @@ impl ReplicatedState {
     ) -> Vec<Result<AppliedCommand, Failure>> {
         let mut follow_ups = FollowUps::default();
         let mut responses = Vec::with_capacity(commands.len());
-        let is_merge = |command: &Command| {
-            matches!(command, Command::MergeReports { .. } | Command::MergeIsolation { .. })
-        };
-        let has_merge = commands.iter().any(|(_, command)| is_merge(command));
-        let unrecorded = if has_merge { self.deliverer.in_flight_or_unreported() } else { Vec::new() };
 
         // Raft's threads call this, and must not wait for a long read.
         let mut catalog =
@@ -146,11 +144,9 @@ impl ReplicatedState {
         }
 
         for (index, command) in &commands[responses.len()..] {
+            self.in_flight.follow(&catalog, *index, command, self.notifier.clock.wall());
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
             self.leases.follow(&catalog, command);
-            if is_merge(command) {
-                self.notifier.doubt_unrecorded(&catalog, &unrecorded);
-            }
         }
 
         let is_traffic = is_alert_traffic(commands);

@@ -312,7 +312,13 @@ impl Alerting {
             .rposition(|delivery| delivery.event.state.time <= theirs.time)
             .map_or(0, |last| last + 1);
 
-        let has = if is_uncertain && superseded == queued.len() {
+        // The cluster's last event may be in flight or unrecorded, and so may have arrived before that of the member.
+        let may_be_overtaken = |last: &Delivery| {
+            let differs = last.event.state.level != theirs.level;
+            comparison == Comparison::LastState && differs && !alert_types::waits(&last.handler.kind)
+        };
+
+        let has = if queued[superseded..].last().map_or(is_uncertain, may_be_overtaken) {
             KnownLevel::Unknown(self.revision)
         } else {
             KnownLevel::Level(theirs.level)

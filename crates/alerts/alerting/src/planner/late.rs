@@ -5,7 +5,6 @@ use crate::Alerting;
 use crate::log::GroupKey;
 use crate::plan::{Action, Context, LatestValues, plan};
 use crate::results::Content;
-use alert_types::DeliveryId;
 use model::Time;
 use std::collections::BTreeMap;
 
@@ -42,14 +41,6 @@ impl Alerting {
     pub fn is_superseded(&self, key: &GroupKey, content: &Content, ended: Time) -> bool {
         let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
         level != content.level && at <= ended && !self.has_queued(key)
-    }
-
-    /// The group of an alert's last queued event, if the last command has merged a delivery of another level.
-    pub(super) fn contradicted_by_merge(&self, id: DeliveryId) -> Option<GroupKey> {
-        let key = self.key_of(&self.outbox.delivery(id.0)?)?;
-        let merged = self.log.get(&key).sent.filter(|sent| sent.index == self.revision)?;
-        let last = self.queued(&key).next_back()?;
-        (last.id == id && last.event.state.level != merged.level).then_some(key)
     }
 
     /// Whether the cluster has sent another level since a member was isolated. The backfill does not correct that: it repeats

@@ -52,23 +52,18 @@ fn an_alert_is_resolved_although_its_sender_was_isolated_without_the_record_of_i
     assert_eq!(cluster.until(300).got[1..], ["110 webhook0 +a -b"]);
 }
 
+/// The event may have arrived before that of the isolated member, and a receiver would drop a retry under its key.
 #[test]
-fn an_event_that_is_recorded_after_a_merge_is_repeated_if_it_was_delivered_before() {
-    for is_delivered_before in [true, false] {
+fn an_event_that_a_merge_contradicts_is_corrected_although_its_sender_is_replaced() {
+    for (level, expected) in [(Critical, 2), (Warning, 1)] {
         let [mut isolated, mut cluster] = [(); 2].map(|()| Story::with("post", json!({ "url": "http://a" })));
         let fork = cluster.member.index;
         isolated.level("a", Warning).until(10);
-        cluster.level("a", Warning).until(10).level("a", Critical).merge(&isolated, fork);
+        cluster.level("a", Warning).until(10).level("a", level).merge(&isolated, fork);
 
-        let Story { member, owner, now, .. } = &mut cluster;
-        let critical = owner.deliveries(member)[0].id;
-        if is_delivered_before {
-            owner.planner.doubt_unrecorded(member.catalog.alerting(), &[critical]);
-        }
-
-        owner.delivered(member, critical, *now);
-        let repeated = cluster.end_rejoin().until(100).got.len() - 1;
-        assert_eq!(repeated, usize::from(is_delivered_before));
+        cluster.got.clear();
+        cluster.owner = Owner::new(3);
+        assert_eq!(cluster.end_rejoin().until(100).got.len(), expected, "{level}");
     }
 }
 
@@ -79,24 +74,6 @@ fn a_partial_view_needs_another_report_after_an_interruption() {
     story.member.catalog.alerting_mut().interrupt_observations(story.now);
     assert_eq!(story.until(80).got, [""; 0]);
     assert_eq!(story.observe("first").until(90).got, ["90 webhook0 +a"]);
-}
-
-#[test]
-fn a_partial_view_does_not_page_for_a_point_from_before_the_recovery() {
-    for (recovered, expected) in [(72, &["90 webhook0 +a"][..]), (78, &[])] {
-        let mut story = Story::with_partial_view();
-        story.observe("first").until(20).observe("first").until(80);
-        assert_eq!(std::mem::take(&mut story.got), ["30 webhook0 +a"]);
-
-        for (level, seconds) in [(Ok, recovered), (Critical, 75)] {
-            let command = story.publication("a", level, |event| {
-                event.task = "first".into();
-                event.state.time = seconds * SECOND;
-            });
-            story.member.apply(&command).unwrap();
-        }
-        assert_eq!(story.age_observations().until(90).got, expected, "recovered at {recovered}");
-    }
 }
 
 #[test]

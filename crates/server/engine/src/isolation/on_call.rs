@@ -9,7 +9,7 @@ use limits::Failure;
 use member::wire;
 use model::Name;
 use status::ClusterError;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use store::{Batch, Family};
 use tokio::task::block_in_place;
 
@@ -32,18 +32,15 @@ impl Engine {
     /// Waits until this member can accept silences and acknowledgements: it is up to date, or isolated.
     ///
     /// A proxy has chosen this member because it had quorum. A request that `is_proxied` therefore fails if the member is cut
-    /// off while it waits, so that its retry reaches the majority.
+    /// off while it waits and the proxy has moved on, so that its retry reaches the majority.
     pub async fn ready_for_on_call(&self, is_proxied: bool) -> Result<(), ClusterError> {
+        self.note_request();
         if self.isolated_engine().is_some() {
             return Ok(());
         }
 
-        let will_isolate = self
-            .options()
-            .isolation
-            .as_ref()
-            .and_then(|isolation| isolation.after)
-            .is_some_and(|after| after < ISOLATION_TIMEOUT);
+        let isolates_after = self.options().isolation.as_ref().and_then(|isolation| isolation.after);
+        let will_isolate = isolates_after.is_some_and(|after| after < ISOLATION_TIMEOUT);
 
         let with_quorum = async {
             match self.linearizable().await {
@@ -58,10 +55,17 @@ impl Engine {
             result = with_quorum => return result,
         }
 
-        if is_proxied && !self.membership.is_last_running() {
+        // Half of the wait for the isolation is enough for a proxy's checks. It keeps using a member only if no other has quorum.
+        let is_in_use = self.last_request.lock().elapsed() < isolates_after.unwrap_or_default() / 2;
+        if is_proxied && !is_in_use && self.has_partial_view() {
             return Err(ClusterError::Unavailable("this member has just lost quorum: try again".to_owned()));
         }
         Ok(())
+    }
+
+    /// Notes that a client has chosen this member, for [`Self::ready_for_on_call`].
+    pub fn note_request(&self) {
+        *self.last_request.lock() = Instant::now();
     }
 
     pub(crate) async fn propose_on_call(

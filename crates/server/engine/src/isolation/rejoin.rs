@@ -6,10 +6,12 @@ use crate::engine::Engine;
 use alerting::view::Writers;
 use catalog::Command;
 use catalog::rejoin::Report;
+use futures::FutureExt;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
 use member::backfill_notice::Backfilling;
 use member::batches::sized_parts;
+use member::clustered::gather::GetQuorumTime;
 use member::fork::Begin;
 use member::host::Host;
 use member::membership::WriteTarget;
@@ -54,12 +56,11 @@ impl Engine {
         let fork = isolated.catalog().alerting().rejoins.fork;
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
 
-        // If this member has only ever had a share of the points, the others' deadmen have not missed any host.
-        let may_have_own_hosts = isolated.catalog().alerting().writers_throughout() == Writers::Unknown;
-        let announce = || async move {
-            if may_have_own_hosts || !self.catalog().has_version_5() {
-                let gap = shard::clock::wall() - since * 1_000_000_000;
-                Backfilling(gap).announce(&self.host, &*self.membership).await;
+        let gap = || Backfilling(shard::clock::wall() - since * 1_000_000_000);
+        let pauses_deadmen = self.must_pause_deadmen(isolated, gap()).shared();
+        let announce = async || {
+            if pauses_deadmen.clone().await {
+                gap().announce(&self.host, &*self.membership).await;
             }
         };
         let cluster = self.cluster().map_err(Failure::permanent)?;
@@ -105,6 +106,23 @@ impl Engine {
 
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(RejoinSummary { points, differing: self.correct().await? })
+    }
+
+    /// Whether the cluster's deadmen would mistake the hosts whose points are being backfilled for silent ones.
+    async fn must_pause_deadmen(&self, isolated: &Engine, Backfilling(gap): Backfilling) -> bool {
+        if !self.catalog().has_version_5() {
+            return true;
+        }
+
+        // If this member has only ever had a share of the points, the others have not missed any host.
+        if isolated.catalog().alerting().writers_throughout() != Writers::Unknown {
+            return false;
+        }
+
+        // A majority that has kept running has judged this member's hosts all along. Pauses would let a member that is cut off
+        // again and again keep it from reporting any other host.
+        let quorum_times = self.membership.call_all(&GetQuorumTime).await.received;
+        quorum_times.iter().all(|(_, time)| time.as_nanos() < gap.max(0) as u128)
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.

@@ -112,8 +112,6 @@ counted! {
 counted! {
     /// A difference from a run without faults that the checks accept.
     Excuse {
-        /// A provisional event has another `previousLevel`.
-        PreviousLevelOfProvisional,
         /// An event has the `previousLevel` of the other side of a partition.
         PreviousLevelAfterRejoin,
         /// A repeated event lacks its points.
@@ -128,8 +126,6 @@ counted! {
         ShiftedByLatePoints,
         /// The event of a sum is missing, because a member with a share of the points has backfilled its window.
         SumOfShare,
-        /// A member with a full view reminds of an alert that it has confirmed, and whose recovery went to the cluster.
-        ReminderAfterMove,
         /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.
         HeldBeforeRecorded,
         /// An edit has given a queue to another member while a notification was in flight.

@@ -16,11 +16,15 @@ const INTERVAL: Duration = Duration::from_secs(4);
 const CLOCK_ERROR: i64 = 7_201_000_000_000;
 
 async fn open(members: u64) -> Scene {
+    open_with(members, INTERVAL).await
+}
+
+async fn open_with(members: u64, interval: Duration) -> Scene {
     let scene = Scene::open(members).await;
     let id = r#"{{ index .Tags "host" }}"#;
     let url = scene.story.receivers.url("deadman");
     let script = format!(
-        "stream|from().measurement('beat').groupBy('host')|deadman(0.0, {INTERVAL:?}).id('{id}').stateChangesOnly().post('{url}')"
+        "stream|from().measurement('beat').groupBy('host')|deadman(0.0, {interval:?}).id('{id}').stateChangesOnly().post('{url}')"
     );
     scene.story.define_task("deadman", &script).await.unwrap();
     scene
@@ -115,6 +119,47 @@ fn an_isolated_member_remembers_its_hosts_after_a_restart() {
         scene.story.members[2].stop().await;
         scene.start(3).await;
         scene.story.receivers.wait_for("deadman", "dies", CRITICAL).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_member_that_starts_without_quorum_reports_the_host_that_died_meanwhile() {
+    super::scene(async || {
+        let mut scene = open(3).await;
+        scene.story.prepare().await.unwrap();
+        beat(&scene, &["dies"], &[]).await;
+        for member in 1..=3 {
+            scene.kill(member).await;
+        }
+
+        scene.start(3).await;
+        scene.client(3).until_isolated().await;
+        beat(&scene, &[], &[]).await;
+        assert_eq!(notified(&scene), ["dies CRITICAL"]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_member_that_is_cut_off_again_and_again_does_not_postpone_the_deadman_of_the_majority() {
+    super::scene(async || {
+        let mut scene = open_with(3, Duration::from_secs(30)).await;
+        scene.story.prepare().await.unwrap();
+        scene.write_to(1, "beat", &["dies"], OK).await;
+
+        for phase in 0..12 {
+            if phase % 2 == 0 {
+                scene.story.cut_off(3)
+            } else {
+                scene.story.renew_hardware()
+            }
+            for _ in 0..10 {
+                scene.write_to(3, "beat", &["pinned"], OK).await;
+                sleep(Duration::from_secs(1)).await;
+            }
+        }
+        assert_eq!(notified(&scene), ["dies CRITICAL"]);
         scene.story.close().await;
     });
 }

@@ -9,7 +9,7 @@ impl Excuse {
     /// A page of the manual, and words from it.
     fn limit(self) -> (&'static str, &'static str) {
         match self {
-            Excuse::PreviousLevelOfProvisional | Excuse::ShiftedByMissingPoints => {
+            Excuse::ShiftedByMissingPoints => {
                 (AVAILABILITY, "A member lacks the latest points when it becomes isolated")
             }
             Excuse::PreviousLevelAfterRejoin => {
@@ -22,7 +22,6 @@ impl Excuse {
             Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::SumOfShare => (AVAILABILITY, "skip the windows that its backfill closes"),
-            Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
@@ -41,14 +40,12 @@ impl Excuse {
                 .any(|fault| fault.times() > 0);
 
         match self {
-            Excuse::PreviousLevelOfProvisional
-            | Excuse::PreviousLevelAfterRejoin
+            Excuse::PreviousLevelAfterRejoin
             | Excuse::ShiftedByMissingPoints
             | Excuse::MissingBeforeProvisional
             | Excuse::ShiftedByLatePoints
             | Excuse::SumOfShare
-            | Excuse::OutOfOrder
-            | Excuse::ReminderAfterMove => was_isolated,
+            | Excuse::OutOfOrder => was_isolated,
             Excuse::RepeatWithoutData => has_changed_owners,
             Excuse::HeldBeforeRecorded => has_changed_owners || Path::ProcessEnded.times() > 0,
             Excuse::RepeatAfterRename => {

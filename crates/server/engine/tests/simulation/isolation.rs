@@ -1,6 +1,7 @@
 //! What receivers get while a member is isolated, and when it rejoins.
 
 use super::member::name;
+use super::scenes::leader;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::writers::write_lines;
 use catalog::received::RECEIVED;
@@ -204,11 +205,15 @@ fn an_orderly_restart_in_a_pair_repeats_no_notification() {
     });
 }
 
-/// Three members without isolation, and the receiver `slow`, whose handler waits for as long as a test runs. Returns the owner
-/// of its topic and another member.
+/// Like [`with_timeout`], for as long as a test runs.
 async fn with_slow_receiver() -> (Scene, u64, u64) {
+    with_timeout("1h").await
+}
+
+/// Three members without isolation, and the receiver `slow`. Returns the owner of its topic and another member.
+async fn with_timeout(timeout: &str) -> (Scene, u64, u64) {
     let mut scene = Scene::open_with(3, None).await;
-    let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "1h"});
+    let options = json!({"url": scene.story.receivers.url("slow"), "timeout": timeout});
     scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
     scene.story.prepare().await.unwrap();
     let owner = scene.owner(1, TOPIC).await;
@@ -557,22 +562,49 @@ fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silence
 }
 
 #[test]
-fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_in_isolation() {
+fn an_isolated_member_ignores_resent_points_but_not_a_clock_that_was_set_back() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         scene.kill_majority().await;
         let client = scene.client(3);
-        for (key, level, seconds) in [("a", CRITICAL, 20), ("b", OK, 10), ("c", CRITICAL, 20)] {
+        let points = [(CRITICAL, 1000), (OK, 990), (CRITICAL, 1000), (WARNING, 0)];
+        for (number, (level, seconds)) in points.into_iter().enumerate() {
             let line = point("m", "h", level, 1_700_000_000 + seconds);
-            write_lines(&client, key.to_owned(), line).await.unwrap();
-            scene.wait_for(&["h"], level).await;
+            write_lines(&client, number.to_string(), line).await.unwrap();
         }
 
+        scene.wait_for(&["h"], WARNING).await;
+        assert_eq!(scene.story.receivers.levels("script", "h"), [CRITICAL, WARNING]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_member_that_has_missed_a_merge_does_not_notify_of_its_backfill() {
+    super::scene(async || {
+        let mut scene = Scene::open_with(3, Some(ISOLATED_AFTER * 5)).await;
+        scene.story.isolate(3).await;
+        for level in [CRITICAL, OK] {
+            scene.write(3, &HOSTS, level).await;
+            scene.wait_for(&HOSTS, level).await;
+        }
+
+        // A follower gets the backfilled points, but no change of the catalog.
+        let majority = [scene.client(1), scene.client(2)];
+        let follower = 3 - until_async("a leader", async || leader(&majority, None).await).await.id;
+        let net = scene.story.cluster.net.clone();
+        net.cut(3 - follower, follower, true);
+        net.heal();
+        net.block_groups(0..=0, [follower]);
+        scene.client(follower).until_isolated().await;
+        scene.write(follower, &["last"], CRITICAL).await;
+        scene.wait_for(&["last"], CRITICAL).await;
+        tokio::time::sleep(ISOLATED_AFTER).await;
+
+        for host in HOSTS {
+            assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK], "{host}");
+        }
         scene.settle().await;
-        let mut keys = BTreeSet::new();
-        let mut distinct = scene.story.receivers.accepted("script");
-        distinct.retain(|notification| keys.insert(notification.key.clone()));
-        assert_eq!(distinct.last().unwrap().level, CRITICAL);
         scene.story.close().await;
     });
 }
@@ -632,22 +664,46 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
     });
 }
 
+/// The owner of a receiver is cut off during a delivery, which arrives `delay` after the recovery. It never returns.
+async fn deliver_late(timeout: &str, delay: Duration, restarts_leader: bool) {
+    let (mut scene, owner, other) = with_timeout(timeout).await;
+    let held = scene.story.receivers.hold_next("slow");
+    scene.write(other, &["h0"], CRITICAL).await;
+    until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+    scene.story.cut_off(owner);
+    scene.write(other, &["h0"], OK).await;
+    scene.story.receivers.wait_for("slow", "h0", OK).await;
+
+    tokio::time::sleep(delay).await;
+    drop(held);
+    scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
+    scene.kill(owner).await;
+
+    if restarts_leader {
+        let clients = scene.story.clients.lock().clone();
+        let leader = until_async("a leader", async || leader(&clients, None).await).await;
+        scene.kill(leader.id).await;
+        scene.start(leader.id).await;
+    }
+
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    assert_eq!(scene.story.receivers.levels("slow", "h0"), [CRITICAL, OK, CRITICAL, OK]);
+    scene.story.close().await;
+}
+
 #[test]
-fn a_late_delivery_is_corrected_although_its_member_never_returns() {
-    super::scene(async || {
-        let (mut scene, owner, other) = with_slow_receiver().await;
-        let held = scene.story.receivers.hold_next("slow");
-        scene.write(other, &["h0"], CRITICAL).await;
-        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
-        scene.story.cut_off(owner);
-        scene.write(other, &["h0"], OK).await;
-        scene.story.receivers.wait_for("slow", "h0", OK).await;
-        drop(held);
-        scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
-        scene.kill(owner).await;
-        scene.story.receivers.wait_for("slow", "h0", OK).await;
-        scene.story.close().await;
-    });
+fn a_late_delivery_is_corrected_once_although_its_member_never_returns() {
+    super::scene(async || deliver_late("30s", Duration::ZERO, false).await);
+}
+
+#[test]
+fn a_late_delivery_is_corrected_although_the_leader_restarts() {
+    super::scene(async || deliver_late("30s", Duration::ZERO, true).await);
+}
+
+#[test]
+fn a_late_delivery_is_corrected_after_a_long_timeout() {
+    super::scene(async || deliver_late("70s", Duration::from_secs(50), false).await);
 }
 
 #[test]

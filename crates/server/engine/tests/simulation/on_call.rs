@@ -7,7 +7,6 @@ use catalog::{Permission, User};
 use model::Level;
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK, TOPIC, group_id, silence};
-use test_support::until_async;
 use tokio::time::sleep;
 
 async fn acknowledge(scene: &Scene, host: &str) {
@@ -51,29 +50,11 @@ fn they_hold_alerts_through_a_restart_and_the_rejoin() {
 }
 
 /// Whether member 3 accepts a direct and a proxied request that arrive together.
-async fn accepts_direct_and_proxied(scene: &Scene) -> [bool; 2] {
+pub async fn accepts_direct_and_proxied(scene: &Scene) -> [bool; 2] {
     let results = scene
         .on(3, async |engine| tokio::join!(engine.ready_for_on_call(false), engine.ready_for_on_call(true)));
     let (direct, proxied) = results.await;
     [direct.is_ok(), proxied.is_ok()]
-}
-
-#[test]
-fn a_member_that_is_cut_off_refuses_the_proxied_requests_that_waited_for_its_isolation() {
-    super::scene(async || {
-        let mut scene = Scene::open(3).await;
-        scene.story.cut_off(3);
-        until_async("the loss of quorum", async || {
-            scene.on(3, async |engine| engine.membership.lost().is_some()).await
-        })
-        .await;
-        assert_eq!(accepts_direct_and_proxied(&scene).await, [true, false]);
-
-        // The proxy now chooses this member only if no other has quorum.
-        assert_eq!(accepts_direct_and_proxied(&scene).await, [true, true]);
-        scene.rejoin().await;
-        scene.story.close().await;
-    });
 }
 
 #[test]

@@ -169,11 +169,7 @@ async fn observe(team: Arc<Team>) {
         sleep(TICK).await;
         team.judge.lock().model();
         let clients = team.clients.lock().clone();
-        let views = join_all(clients.iter().map(|client| {
-            let home = client.home;
-            client.ask(async move |engine| view(&engine, home))
-        }))
-        .await;
+        let views = join_all(clients.iter().map(|client| client.ask(async |engine| view(&engine)))).await;
         team.judge.lock().observe(views.into_iter().flatten().collect());
     }
 }
@@ -183,7 +179,7 @@ fn has_full_view(engine: &Engine) -> Option<bool> {
     engine.isolated_engine().map(|isolated| isolated.catalog().alerting().partial_view.is_none())
 }
 
-fn view(engine: &Engine, home: u64) -> View {
+fn view(engine: &Engine) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
         let (task, topic) = RULES[rule];
         let catalog = engine.catalog();
@@ -210,7 +206,6 @@ fn view(engine: &Engine, home: u64) -> View {
 
     let replicated = &engine.host.replicated;
     View {
-        home,
         has_full_view: has_full_view(engine) == Some(true),
         is_isolated: engine.is_isolated(),
         is_delivering: replicated.is_delivering(),

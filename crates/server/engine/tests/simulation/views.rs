@@ -1,6 +1,7 @@
 //! What receivers get from an isolated member, for each way in which writers can choose their members.
 
 use super::freshness::{DELAY, with_timers};
+use super::on_call::accepts_direct_and_proxied;
 use super::points::task;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::story::Story;
@@ -193,7 +194,7 @@ fn an_old_point_behind_a_recovery_is_no_new_incident() {
         }
 
         sleep(Duration::from_secs(10)).await;
-        fleet.assert_quiet(&["script"]);
+        fleet.assert_quiet(&["script", "routed"]);
         fleet.scene.story.close().await;
     });
 }
@@ -332,6 +333,44 @@ fn the_survivor_of_two_processes_has_a_full_view_without_any_point() {
         let mut fleet = Fleet::open().await;
         fleet.scene.kill_majority().await;
         assert!(!fleet.has_partial_view().await);
+        fleet.scene.story.close().await;
+    });
+}
+
+/// Cuts member 3 off, and waits until it has noticed that.
+async fn without_quorum() -> Fleet {
+    let fleet = Fleet::open().await;
+    fleet.scene.story.cut_off(3);
+    let has_noticed = async || fleet.scene.on(3, async |engine| engine.membership.lost().is_some()).await;
+    until_async("the loss of quorum", has_noticed).await;
+    fleet
+}
+
+#[test]
+fn a_member_that_a_proxy_has_left_refuses_the_proxied_silences_that_waited_for_its_isolation() {
+    super::scene(async || {
+        let fleet = without_quorum().await;
+        assert_eq!(accepts_direct_and_proxied(&fleet.scene).await, [true, false]);
+
+        // The proxy now chooses this member only if no other has quorum.
+        assert_eq!(accepts_direct_and_proxied(&fleet.scene).await, [true, true]);
+        fleet.scene.story.close().await;
+    });
+}
+
+/// This is what the last survivor sees if the other machines are off.
+#[test]
+fn a_member_that_still_gets_writes_accepts_the_proxied_silences_that_waited_for_its_isolation() {
+    super::scene(async || {
+        let fleet = without_quorum().await;
+        let write = async {
+            sleep(ISOLATED_AFTER * 3 / 4).await;
+            fleet.scene.on(3, async |engine| engine.note_request()).await;
+        };
+
+        let (accepted, ()) = tokio::join!(accepts_direct_and_proxied(&fleet.scene), write);
+        assert_eq!(accepted, [true, true]);
+        assert!(fleet.has_partial_view().await);
         fleet.scene.story.close().await;
     });
 }

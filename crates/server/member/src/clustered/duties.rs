@@ -92,9 +92,6 @@ impl Member {
             return Ok(());
         }
 
-        for &id in stalled.difference(&listed) {
-            self.watch_late_deliveries(id);
-        }
         self.propose_as_leader(&Command::SetStalled { members: stalled.clone() }).await?;
 
         for &id in stalled.difference(&listed) {

@@ -2,6 +2,7 @@
 
 use super::Member;
 use super::replica::GroupReplica;
+use crate::calls::{Call, Envelope, kind};
 use crate::gather_calls;
 use crate::membership::CALL_TIMEOUT;
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -34,6 +35,15 @@ pub struct GetCrashes(pub u32);
 #[derive(Serialize, Deserialize)]
 pub struct SaveShards;
 
+/// For how long the member has had quorum, apart from elections. It needs cluster version 5.
+#[derive(Serialize, Deserialize)]
+pub struct GetQuorumTime;
+
+impl Call for GetQuorumTime {
+    type Response = Duration;
+    const ENVELOPE: Envelope = Envelope::Own(kind::QUORUM_TIME);
+}
+
 gather_calls! {
     GetStatus => Option<ClusterStatus>, 3, 4;
     GetCrashes => Vec<Crash>, 6, 7;
@@ -47,6 +57,10 @@ pub(super) fn serve(member: &Arc<Member>) {
         member,
         |member, GetCrashes(shard)| async move { member.host.recovery.crashes.of_shard(shard) },
     );
+
+    calls.serve(member, |member, GetQuorumTime| async move {
+        if *member.current.borrow() { member.current_since.lock().elapsed() } else { Duration::ZERO }
+    });
 
     calls.serve(member, |member, SaveShards| async move {
         member.host.checkpoint(None).await;

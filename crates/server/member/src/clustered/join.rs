@@ -116,6 +116,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         {
             member.backfill_done.send_replace(false);
             member.host.spawn(wait_for_backfill(member.clone()));
+            *member.current_since.lock() = Instant::now();
             member.current.send_replace(true);
             member.host.spawn(resume_deliveries(member.clone(), was_stalled.clone()));
         }

@@ -1,74 +1,119 @@
 //! A member that is cut off can complete a delivery after its successor has sent a later one. It reports that when it
-//! reconnects. If it does not, the receivers that it may have misled get the current state again.
+//! reconnects. If it does not, the receivers that it may have misled get the current state again. All other members watch for
+//! that, so the correction survives the failure of any of them.
 
 use super::Member;
 use super::peers::PROBE_INTERVAL;
 use crate::batches::sized_parts;
+use crate::in_flight::{Loss, Notifications};
 use crate::publisher::retry_until_applied;
 use alerting::log::GroupKey;
 use alerting::results::{Content, Outcome, PlanResult};
-use catalog::{Command, Duty};
+use catalog::Command;
 use cluster::MemberId;
+use cluster::gossip::DiscoveredMember;
 use model::Time;
-use std::collections::btree_map::{BTreeMap, Entry};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout_at};
 
-/// By then, an attempt with the default timeout has ended.
-const CORRECTION_DELAY: Duration = Duration::from_secs(35);
+/// Receivers with a shorter timeout may still process a request for this long.
+const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(30);
 
-/// What each watched process may have in flight, by its member and the time of its start.
-pub(super) type Watched = BTreeMap<(MemberId, i64), BTreeMap<GroupKey, Content>>;
+/// Longer timeouts stand for none.
+const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// A correction follows the end of an attempt by this much.
+const CORRECTION_MARGIN: Duration = Duration::from_secs(5);
+
+/// Members take turns, so that each sees the doubts of those before it.
+const TURN: Duration = Duration::from_secs(2);
+
+/// Watches each member that is marked as down or stalled.
+pub async fn watch_late_deliveries(member: Arc<Member>) {
+    // Until then, the member replays old changes.
+    let _ = member.current.subscribe().wait_for(|current| *current).await;
+
+    let mut losses = member.replicated().in_flight.subscribe();
+    while let Some(loss) = losses.recv().await {
+        let watcher = member.clone();
+        member.host.spawn(async move {
+            watcher.watch(loss).await;
+            watcher.replicated().in_flight.end(loss);
+        });
+    }
+}
 
 impl Member {
-    /// Call this before a member is marked as down or stalled, while it still owns its receivers. Retries of that
-    /// proposal share one watch, so that receivers get one correction.
-    pub(super) fn watch_late_deliveries(self: &Arc<Self>, id: MemberId) {
-        let gossiped =
-            move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
-        let catalog = self.catalog();
+    async fn watch(&self, loss: Loss) {
+        let began = Instant::now();
+        let Some(process) = self.gossiped(loss.member).filter(|_| loss.member != self.me()) else { return };
 
-        // An outdated cluster has no deliveries in flight.
-        let Some(before) = gossiped(self).filter(|seen| !seen.left && !catalog.is_outdated()) else {
-            return;
-        };
-
-        let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));
-        let in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
-        let process = (id, before.about.started);
-        match self.late_deliveries.lock().entry(process) {
-            Entry::Occupied(mut watched) => return watched.get_mut().extend(in_flight),
-            Entry::Vacant(unwatched) => unwatched.insert(in_flight),
-        };
-
-        let member = self.clone();
-        self.host.spawn(async move {
-            // A stalled member may respond, and still die before it has reported its deliveries.
-            let has_returned = || {
-                gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
-                    && member.is_working(id)
-            };
-            let returned = async {
-                while !has_returned() {
-                    limits::pulse(PROBE_INTERVAL).await;
-                }
-            };
-
-            let is_gone = tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err();
-            let mut in_flight = member.late_deliveries.lock().remove(&process).unwrap_or_default();
-
-            // Without quorum, this member knows neither which members are down nor what receivers have.
-            if is_gone && member.no_quorum().is_none() {
-                in_flight.retain(|key, content| {
-                    member.catalog().alerting().is_superseded(key, content, Time::MAX)
-                });
-                member.doubt_deliveries(id, in_flight).await;
+        for (delay, keys) in self.by_correction_delay(loss) {
+            let reported = self.wait_until_reported(loss.member, process.about.started);
+            if timeout_at(began + delay, reported).await.is_ok() {
+                return;
             }
+            self.correct(loss, &keys).await;
+        }
+    }
+
+    /// The groups with notifications in flight, by the time after which their attempts have ended.
+    fn by_correction_delay(&self, loss: Loss) -> BTreeMap<Duration, Vec<GroupKey>> {
+        let mut delays = BTreeMap::new();
+        let mut by_delay: BTreeMap<Duration, Vec<GroupKey>> = BTreeMap::new();
+        for key in self.replicated().in_flight.get(loss).into_keys() {
+            let delay = delays.entry(key.receiver).or_insert_with(|| self.correction_delay(&key));
+            by_delay.entry(*delay).or_default().push(key);
+        }
+        by_delay
+    }
+
+    fn correction_delay(&self, key: &GroupKey) -> Duration {
+        let handler = self.catalog().alerting().subscription(key.receiver).map(|to| to.handler.spec.clone());
+        let timeout = handler.and_then(|handler| self.replicated().deliverer.timeout(&handler));
+        timeout.unwrap_or_default().clamp(ATTEMPT_TIME_MIN, ATTEMPT_TIME_MAX) + CORRECTION_MARGIN
+    }
+
+    /// Waits until a process has stopped in an orderly way, or works again. It then reports its own deliveries.
+    async fn wait_until_reported(&self, id: MemberId, started: i64) {
+        loop {
+            // A stalled member may respond, and still die before it has reported its deliveries.
+            let process = self.gossiped(id).filter(|seen| seen.about.started == started);
+            if process.is_some_and(|seen| seen.left || (seen.alive && self.is_working(id))) {
+                return;
+            }
+            limits::pulse(PROBE_INTERVAL).await;
+        }
+    }
+
+    async fn correct(&self, loss: Loss, keys: &[GroupKey]) {
+        let in_flight = &self.replicated().in_flight;
+        let mut superseded = in_flight.get(loss);
+        superseded.retain(|key, content| {
+            keys.binary_search(key).is_ok()
+                && self.catalog().alerting().is_superseded(key, content, Time::MAX)
         });
+
+        let is_earlier = |id: &MemberId| *id < self.me() && self.is_seen(*id);
+        let turns = self.probed_peers().into_iter().filter(is_earlier).count() as u32;
+        sleep(TURN * turns).await;
+
+        // Without quorum, this member knows neither which members are down nor what receivers have.
+        if !superseded.is_empty() && self.no_quorum().is_none() && self.linearizable().await.is_ok() {
+            let undoubted = in_flight.get(loss);
+            superseded.retain(|key, _| undoubted.contains_key(key));
+            self.doubt_deliveries(loss.member, superseded).await;
+        }
+    }
+
+    fn gossiped(&self, id: MemberId) -> Option<DiscoveredMember> {
+        self.network.seen().into_iter().find(|seen| seen.about.id == id)
     }
 
     /// Repeats the current state, because the notifications that a member had `in_flight` may have replaced it.
-    pub async fn doubt_deliveries(&self, member: MemberId, in_flight: BTreeMap<GroupKey, Content>) {
+    pub async fn doubt_deliveries(&self, member: MemberId, in_flight: Notifications) {
         let now = self.host.recovery.clock.wall();
         let limits = self.replicated().outbox_limits();
         let revision = self.catalog().alerting().revision;

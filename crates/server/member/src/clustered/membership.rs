@@ -52,6 +52,7 @@ impl Membership for Member {
         host.spawn(compaction::run(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));
         host.spawn(join::monitor_isolated_peers(self.clone()));
+        host.spawn(super::late::watch_late_deliveries(self.clone()));
         Ok(())
     }
 

@@ -74,10 +74,6 @@ impl Member {
         }
 
         for (id, status) in changes {
-            if status == MemberStatus::Down {
-                self.watch_late_deliveries(id);
-            }
-
             self.check_clock().await;
             let now = self.host.recovery.clock.wall();
             self.propose_as_leader(&Command::SetMemberStatus { id, status, now }).await?;

@@ -28,12 +28,19 @@ pub struct Isolation {
     pub first: Vec<u64>,
     /// The series that were written to this member, and how many nanoseconds before the loss of quorum each was last.
     pub series: Vec<(TagSet, i64)>,
+    /// The index of the last entry whose events the copy had, by shard. Empty if the copy knew of a rejoin in progress.
+    pub published: Vec<u64>,
 }
 
 impl Isolation {
     /// The index at which the isolation began in the shard of an entry, unless that entry is older.
     pub(crate) fn began_by(&self, entry: &Identity) -> Option<u64> {
         self.first.get(entry.shard as usize).copied().filter(|first| *first <= entry.index)
+    }
+
+    /// Whether a backfilled entry is from a rejoin that the copy has missed.
+    pub(crate) fn lacks_merge_of(&self, entry: &Identity) -> bool {
+        self.published.get(entry.shard as usize).is_some_and(|published| *published < entry.index)
     }
 }
 

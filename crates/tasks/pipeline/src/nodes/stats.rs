@@ -134,20 +134,23 @@ pub fn count_arrived(states: &mut dyn AnyStates, group: u32, points: u64, entry:
     }
 }
 
-/// Makes the groups of a message known without counting its points.
-pub(crate) fn note_groups(states: &mut dyn AnyStates, message: &Message) {
+/// Makes the groups of a backfilled message known, and counts the points whose timestamps are in the current interval.
+pub(crate) fn count_recent(states: &mut dyn AnyStates, message: &Message, interval: i64, entry: u64) {
     let states: &mut dyn Any = states;
     let Some(states) = states.downcast_mut::<States<PointCount>>() else { return };
+    let began = states.due().saturating_sub(interval);
+
     match message {
         Message::None => {}
         Message::Stream(run) => {
-            for &group in run.groups.iter() {
-                states.get(group);
+            for (&group, &time) in run.groups.iter().zip(run.rows.times.iter()) {
+                add(states, group, (time >= began).into(), entry);
             }
         }
         Message::Batches(batches) => {
             for batch in batches {
-                states.get(batch.group);
+                let recent = batch.rows.times.iter().filter(|time| **time >= began).count();
+                add(states, batch.group, recent as i64, entry);
             }
         }
     }

@@ -9,8 +9,8 @@ use crate::node::{TimeOrder, Timeliness};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Admission {
     Points,
-    /// A deadman learns of the groups, but counts no traffic.
-    Groups,
+    /// A deadman with this interval learns of the groups, but counts only the points of its current interval.
+    Recent(i64),
     Nothing,
 }
 
@@ -26,8 +26,8 @@ impl Admissions {
             Timeliness::Share => admit_share(graph),
             Timeliness::Overtaken => admit_overtaken(graph),
         };
-        for (node, _) in graph.deadmen() {
-            admissions[node] = Admission::Groups;
+        for (node, stats) in graph.deadmen() {
+            admissions[node] = Admission::Recent(stats.interval());
         }
         Admissions(admissions)
     }
@@ -195,7 +195,16 @@ mod tests {
     }
 
     #[test]
-    fn a_deadman_learns_of_backfilled_groups_but_counts_no_traffic() {
+    fn a_deadman_counts_the_backfilled_points_of_its_current_interval() {
+        let deadman = "|from().groupBy('host')|deadman(0.0, 10s).message('{{ .Group }}').topic('t')";
+        for timeliness in [Backfilled, Overtaken] {
+            assert!(run(deadman, &[(Live, 1, 0.0), (timeliness, 10, 0.0)]).is_empty());
+            assert_eq!(run(deadman, &[(Live, 1, 0.0), (timeliness, 9, 0.0)]), ["host=a"]);
+        }
+    }
+
+    #[test]
+    fn a_deadman_learns_of_backfilled_groups_but_counts_no_old_points() {
         let deadman = "|deadman(0.0, 10s).message('{{ .Group }}').topic('t')";
         let points = |timeliness| [(timeliness, 1, 0.0), (timeliness, 2, 0.0)];
         for (nodes, group) in [

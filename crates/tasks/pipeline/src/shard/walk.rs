@@ -12,7 +12,7 @@ use crate::fusion::Half;
 use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
 use crate::node::{Cx, Effects, NodeResponse, Timeliness, Turn};
-use crate::nodes::stats::note_groups;
+use crate::nodes::stats::count_recent;
 use crate::observation::Observation;
 use crate::pieces::Pace;
 use crate::task::{Operator, Task};
@@ -118,9 +118,9 @@ impl Stage<'_> {
 
             match admissions.of(node) {
                 Admission::Points => messages[node] = self.feed(running, node, operator, &mut inputs),
-                Admission::Groups => {
+                Admission::Recent(interval) => {
                     let states = running.states[node].as_deref_mut().expect("an operator has states");
-                    note_groups(states, &inputs[0]);
+                    count_recent(states, &inputs[0], interval, self.identity.index);
                 }
                 Admission::Nothing => {}
             }

@@ -188,16 +188,14 @@ impl Comparison<'_> {
         }
 
         // What a member sent just before its isolation is not provisional. It shows in the merge, or in a repetition.
-        let excuse = if arrival.is_provisional() {
-            Excuse::PreviousLevelOfProvisional
-        } else if sources.iter().any(|other| other.is_provisional() || self.copies(&other.key) > 1)
-            || sources.iter().any(|other| self.unused_merges.remove(&other.key))
-        {
-            Excuse::PreviousLevelAfterRejoin
+        let follows_rejoin = !arrival.is_provisional()
+            && (sources.iter().any(|other| other.is_provisional() || self.copies(&other.key) > 1)
+                || sources.iter().any(|other| self.unused_merges.remove(&other.key)));
+        if follows_rejoin {
+            self.verdict.excuses.push(Excuse::PreviousLevelAfterRejoin);
         } else {
-            return self.refuse(arrival, "has a wrong previous level");
-        };
-        self.verdict.excuses.push(excuse);
+            self.refuse(arrival, "has a wrong previous level");
+        }
     }
 
     fn check_missing(&mut self) {

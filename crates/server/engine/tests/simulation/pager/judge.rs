@@ -1,6 +1,6 @@
 //! Gives each notification to the model, and collects the violations.
 
-use super::{TICK, home};
+use super::TICK;
 use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
 use crate::simulation::rejoins::Rejoins;
@@ -19,7 +19,6 @@ const OBSERVATIONS: u32 = 3;
 
 /// One member's view of the cluster's state.
 pub struct View {
-    pub home: u64,
     pub is_isolated: bool,
     pub has_full_view: bool,
     pub is_delivering: bool,
@@ -48,8 +47,6 @@ pub struct Judge {
     pub is_muted: bool,
     /// An isolated member has had a full view since the last tick.
     pub has_full_view: bool,
-    /// The homes of the members that have been isolated.
-    isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
     /// The routed alerts that the cluster has sent, and that some member still has as firing and undelivered.
@@ -74,7 +71,6 @@ impl Judge {
             is_calm: false,
             is_muted: false,
             has_full_view: false,
-            isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
             pending_elsewhere: BTreeSet::new(),
             queues: BTreeMap::new(),
@@ -135,7 +131,6 @@ impl Judge {
 
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
-        self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.home));
         self.has_full_view = views.iter().any(|view| view.has_full_view);
         if views.iter().any(|view| view.is_isolated && !view.has_full_view) {
             Path::PartialView.count();
@@ -222,14 +217,12 @@ impl Judge {
         got: &Notification,
         is_provisional: bool,
     ) -> Vec<(Property, Excuse)> {
-        let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
         let is_from_full_view = is_provisional && self.has_full_view;
         let mut recovered = got.firing.iter().filter(|(id, _)| self.model.alerts[id].level == 0);
         let was_pending = self.model.endpoints[endpoint].is_routed
             && recovered.all(|(id, _)| self.pending_elsewhere.contains(id));
 
         let excuses = [
-            (is_from_full_view && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
             (is_from_full_view && was_pending, Property::FalsePage, Excuse::OutOfOrder),
             (
                 self.repeats_under_another_name(endpoint, &got.key),

@@ -27,7 +27,7 @@ use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::EndpointRow;
 use crate::lookback::Lookback;
-use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node, Timeliness};
+use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
 use crate::observed::Gap;
 use crate::reshard::Targets;
 use crate::restored::{PublishedEvent, PublishedEvents, Resets};
@@ -331,9 +331,10 @@ impl Operator {
         let mut triggered = Vec::new();
         let mut late = 0;
         let columns = self.watched_columns(cx, states, &run.rows);
+        let skipped = self.skipped_points(cx);
 
         for (row, &group) in run.groups.iter().enumerate() {
-            if cx.timeliness != Timeliness::Live && self.precedes_last_event(cx, states, &run, row) {
+            if skipped.is_some_and(|skipped| self.skips(skipped, cx, states, &run, row)) {
                 continue;
             }
 

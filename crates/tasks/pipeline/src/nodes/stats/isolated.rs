@@ -79,8 +79,12 @@ pub(super) fn judged(
 }
 
 /// The groups that wrote to this member in the last two intervals with quorum. The cluster has reported those that were silent
-/// for longer.
+/// for longer. A member that had no writers, as after a start without quorum, may get those of any group.
 fn wrote_before(isolation: &Isolation, interval: i64, cx: &Cx<'_>, groups: &[u32]) -> BTreeSet<u32> {
+    if isolation.series.is_empty() {
+        return groups.iter().copied().collect();
+    }
+
     let recent = || isolation.series.iter().filter(|(_, age)| *age <= interval.saturating_mul(2));
     let mut by_keys: BTreeMap<Vec<String>, BTreeSet<TagSet>> = BTreeMap::new();
     let is_local = |group: &u32| {

@@ -1,5 +1,5 @@
-//! Finds the backfilled points that would bring back an old level, although the shard's leader has not marked them as
-//! overtaken. It marks none if the newer point is of another series, or precedes the leader's log.
+//! Finds the points that would bring back an old level around an isolation. A shard's leader marks most of a backfill's as
+//! overtaken, but none if the newer point is of another series, or precedes the leader's log.
 
 use super::Operator;
 use crate::edge::Run;
@@ -7,18 +7,51 @@ use crate::node::{Cx, Timeliness};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
 use crate::state::States;
+use model::Time;
+
+/// A live point that is further behind its alert is no retry. Its source's clock may have been set back.
+const RETRY_AGE_MAX: Time = 300_000_000_000;
+
+/// Which points of an entry an alert skips.
+#[derive(Clone, Copy)]
+pub(super) enum SkippedPoints {
+    /// Those from up to so many nanoseconds before its last event.
+    BeforeLastEvent(Time),
+    All,
+}
 
 impl Operator {
-    /// Whether a point is older than the last event of its alert. The topics would drop its event, and then differ from the node.
-    pub(super) fn precedes_last_event(
+    /// `None` for the live points of a member with quorum.
+    pub(super) fn skipped_points(&self, cx: &Cx<'_>) -> Option<SkippedPoints> {
+        let isolation = self.isolation.as_deref();
+        if cx.timeliness == Timeliness::Live {
+            // The writes that have waited for an isolation arrive in any order, and their writers may have repeated them.
+            return isolation?.began_by(cx.identity).map(|_| SkippedPoints::BeforeLastEvent(RETRY_AGE_MAX));
+        }
+
+        // The member that has backfilled them has notified of their events, and this copy has no record of that.
+        if isolation.is_some_and(|isolation| isolation.lacks_merge_of(cx.identity)) {
+            return Some(SkippedPoints::All);
+        }
+
+        // The topics would drop the event of an older point, and then differ from the node.
+        Some(SkippedPoints::BeforeLastEvent(Time::MAX))
+    }
+
+    pub(super) fn skips(
         &self,
+        skipped: SkippedPoints,
         cx: &Cx<'_>,
         states: &States<Memory>,
         run: &Run,
         row: usize,
     ) -> bool {
+        let SkippedPoints::BeforeLastEvent(age_max) = skipped else { return true };
+
         let group = run.groups[row];
-        let later = run.rows.times[row].saturating_add(1)..=cx.now.saturating_add(Timeliness::AHEAD_MAX);
+        let time = run.rows.times[row];
+        let latest = time.saturating_add(age_max).min(cx.now.saturating_add(Timeliness::AHEAD_MAX));
+        let later = time.saturating_add(1)..=latest;
         if !states.peek(group).and_then(Memory::last).is_some_and(|last| later.contains(&last)) {
             return false;
         }
