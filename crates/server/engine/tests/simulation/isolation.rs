@@ -3,6 +3,7 @@
 use super::member::name;
 use super::scenes::leader;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
+use super::story::Story;
 use super::writers::write_lines;
 use catalog::received::RECEIVED;
 use catalog::rejoin::BUILT_IN;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use test_engine::receivers::{
     CRITICAL, OK, TOPIC, WARNING, group_id, handler, point, prometheus_alert, silence,
 };
-
+use test_support::chance::Chance;
 use test_support::{LIMIT, until, until_async};
 
 #[test]
@@ -582,7 +583,10 @@ fn an_isolated_member_ignores_resent_points_but_not_a_clock_that_was_set_back() 
 #[test]
 fn a_member_that_has_missed_a_merge_does_not_notify_of_its_backfill() {
     super::scene(async || {
-        let mut scene = Scene::open_with(3, Some(ISOLATED_AFTER * 5)).await;
+        // Without checkpoints, the copy of an isolated member runs the backfilled points again.
+        let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(ISOLATED_AFTER * 5));
+        cluster.checkpoint_interval = LIMIT * 10;
+        let mut scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap()).await;
         scene.story.isolate(3).await;
         for level in [CRITICAL, OK] {
             scene.write(3, &HOSTS, level).await;
@@ -713,9 +717,7 @@ fn a_cluster_with_round_trips_of_300_ms_forms_alerts_and_rejoins() {
         cluster.checkpoint_interval = Duration::from_secs(10);
         cluster.net.set_latency(Duration::from_millis(150));
 
-        let chance = test_support::chance::Chance::new;
-        let mut scene =
-            Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;
+        let mut scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap()).await;
         scene.write(1, &HOSTS, CRITICAL).await;
         scene.wait_for(&HOSTS, CRITICAL).await;
         scene.kill_majority().await;

@@ -174,7 +174,7 @@ fn a_retry_that_repeats_old_points_is_no_new_incident() {
         let lines = point("m", "h0", OK, fleet.second + 1) + &point("m", "h0", CRITICAL, fleet.second + 2);
         for attempt in ["first", "second"] {
             write_lines(&fleet.scene.client(3), attempt.into(), lines.clone()).await.unwrap();
-            sleep(Duration::from_secs(1)).await;
+            sleep(Duration::from_secs(6)).await;
         }
 
         assert_eq!(fleet.provisional("script"), ["h0 CRITICAL"]);
