@@ -52,6 +52,26 @@ fn an_alert_is_resolved_although_its_sender_was_isolated_without_the_record_of_i
     assert_eq!(cluster.until(300).got[1..], ["110 webhook0 +a -b"]);
 }
 
+#[test]
+fn a_group_gets_one_correction_after_the_backfill_but_a_new_alert_does_not_wait() {
+    for (new_alert, expected) in [(None, "170 webhook0 +a +b"), (Some("c"), "130 webhook0 +a +c")] {
+        let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(json!({})));
+        let fork = cluster.member.index;
+        cluster.level("a", Critical).until(70);
+        isolated.until(40).level("b", Critical).until(70);
+
+        // Only the backfill brings `b` to the cluster.
+        cluster.merge(&isolated, fork).got.clear();
+        cluster.until(100);
+        if let Some(host) = new_alert {
+            cluster.level(host, Critical);
+        }
+
+        cluster.until(150).level("b", Critical).end_rejoin().until(200);
+        assert_eq!(cluster.got[0], expected);
+    }
+}
+
 /// The event may have arrived before that of the isolated member, and a receiver would drop a retry under its key.
 #[test]
 fn an_event_that_a_merge_contradicts_is_corrected_although_its_sender_is_replaced() {

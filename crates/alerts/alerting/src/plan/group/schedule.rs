@@ -16,13 +16,16 @@ impl Survey<'_> {
     /// What is due first, and when. Among those that are due together, the order below decides.
     pub fn next_due(&self, integration: &Integration) -> Option<(Time, Reason)> {
         let now = self.context.now;
+        let defers_correction = self.defers_correction();
         let mut candidates = Vec::new();
 
-        if let Some(ready) = self.first_new_alert() {
+        if let Some(ready) = self.first_new_alert(defers_correction) {
             candidates.push((self.flush_after(ready), Reason::Firing));
         }
 
-        if let Some(due) = self.next_recovery(integration) {
+        if let Some(due) = self.next_recovery(integration)
+            && (!defers_correction || self.recoveries().has_new_recovery)
+        {
             let reason = if integration.send_resolved { Reason::Resolved } else { Reason::Unwanted };
             candidates.push((due, reason));
         }
@@ -47,13 +50,19 @@ impl Survey<'_> {
         self.context.notified_at(self.entry).filter(|_| !self.entry.listed().is_empty())
     }
 
-    fn first_new_alert(&self) -> Option<Time> {
-        let new = self.current.values().filter(|current| self.is_new(current));
+    /// Whether only a merge has put the listing in doubt, and a backfill may still change it. One correction then follows the backfill.
+    fn defers_correction(&self) -> bool {
+        let is_merged = self.entry.sent.is_some_and(|sent| sent.isolated) && self.entry.doubts == 0;
+        is_merged && self.state.rejoins.is_active() && self.holds().contains(&Hold::Unconfirmed)
+    }
+
+    fn first_new_alert(&self, defers_correction: bool) -> Option<Time> {
+        let new = self.current.values().filter(|current| self.is_new(current, defers_correction));
         new.map(|current| self.ready_at(current.alert)).min()
     }
 
     /// Whether the receiver must be notified of a firing alert.
-    fn is_new(&self, current: &CurrentAlert<'_>) -> bool {
+    fn is_new(&self, current: &CurrentAlert<'_>, defers_correction: bool) -> bool {
         if current.hold.is_some() {
             return false;
         }
@@ -64,12 +73,17 @@ impl Survey<'_> {
         }
 
         let Some(listed) = current.listed else { return true };
-        if !listed.is_confirmed || listed.alert.level != current.alert.level() {
+        if listed.alert.level != current.alert.level() {
             return true;
         }
 
+        let is_later_occurrence = listed.alert.starts < current.alert.starts();
+        if !listed.is_confirmed {
+            return is_later_occurrence || !defers_correction;
+        }
+
         // An isolated member may have withheld the recovery between two occurrences, for longer than any `group_interval`.
-        self.state.mode().is_isolated() && listed.alert.starts < current.alert.starts()
+        self.state.mode().is_isolated() && is_later_occurrence
     }
 
     fn next_recovery(&self, integration: &Integration) -> Option<Time> {
