@@ -67,8 +67,8 @@ pub struct Engine {
     /// Orders the nested engine's silences and acknowledgements. Has the cluster once they are merged, because later ones
     /// must go there too.
     pub(crate) on_call: tokio::sync::Mutex<Option<Arc<dyn Membership>>>,
-    /// The arrival of the last write, silence or acknowledgement over HTTP.
-    pub(crate) last_request: Mutex<Instant>,
+    /// The arrival of the last request through a proxy.
+    pub(crate) last_proxied: Mutex<Instant>,
     /// Set when an operator forces this member to continue without the others.
     pub(crate) force_standalone: watch::Sender<bool>,
     /// Requests an acknowledgement once all delivery reports are committed.

@@ -56,7 +56,7 @@ impl Engine {
             started: Instant::now(),
             isolated: watch::Sender::default(),
             on_call: tokio::sync::Mutex::default(),
-            last_request: Mutex::new(Instant::now()),
+            last_proxied: Mutex::new(Instant::now()),
             force_standalone: watch::Sender::default(),
             reported,
             runtime: tokio::runtime::Handle::current(),

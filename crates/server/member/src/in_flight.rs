@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 pub type Notifications = BTreeMap<GroupKey, Content>;
 
@@ -19,13 +20,23 @@ pub struct Loss {
     index: u64,
 }
 
-#[derive(Default)]
+struct Watched {
+    notifications: Notifications,
+    /// When the catalog last put a group in doubt for the member.
+    doubted_at: BTreeMap<GroupKey, Instant>,
+}
+
 pub struct InFlightElsewhere {
-    by_loss: Mutex<BTreeMap<Loss, Notifications>>,
+    me: MemberId,
+    by_loss: Mutex<BTreeMap<Loss, Watched>>,
     losses: OnceLock<mpsc::UnboundedSender<Loss>>,
 }
 
 impl InFlightElsewhere {
+    pub fn new(me: MemberId) -> Self {
+        InFlightElsewhere { me, by_loss: Mutex::default(), losses: OnceLock::new() }
+    }
+
     /// The losses from now on in which something was in flight. The caller must [`Self::end`] each. There is one subscriber.
     pub fn subscribe(&self) -> mpsc::UnboundedReceiver<Loss> {
         let (sender, receiver) = mpsc::unbounded_channel();
@@ -45,13 +56,12 @@ impl InFlightElsewhere {
                 }
             }
             Command::RecordPlans { member, results, .. } => {
-                // A notification that the catalog has in doubt needs no second correction.
                 let doubts = results.iter().filter(|result| matches!(result.outcome, Outcome::Uncertain(_)));
                 let mut by_loss = self.by_loss.lock();
-                for (_, notifications) in by_loss.iter_mut().filter(|(loss, _)| loss.member == *member) {
-                    for doubt in doubts.clone() {
-                        notifications.remove(&doubt.key);
-                    }
+                for (_, watched) in by_loss.iter_mut().filter(|(loss, _)| loss.member == *member) {
+                    watched
+                        .doubted_at
+                        .extend(doubts.clone().map(|doubt| (doubt.key.clone(), Instant::now())));
                 }
             }
             _ => {}
@@ -59,19 +69,24 @@ impl InFlightElsewhere {
     }
 
     fn begin(&self, catalog: &Catalog, loss: Loss, now: Time) {
-        let Some(losses) = self.losses.get() else { return };
+        let Some(losses) = self.losses.get().filter(|_| loss.member != self.me) else { return };
         let is_owned = |topic: &str| catalog.is_owner(loss.member, Duty::Topic(topic));
         let notifications = catalog.alerting().possibly_in_flight(now, is_owned);
         if !notifications.is_empty() {
-            self.by_loss.lock().insert(loss, notifications);
+            self.by_loss.lock().insert(loss, Watched { notifications, doubted_at: BTreeMap::new() });
             // The subscriber ends only with the member.
             let _ = losses.send(loss);
         }
     }
 
-    /// The notifications that nobody has doubted yet.
-    pub fn get(&self, loss: Loss) -> Notifications {
-        self.by_loss.lock().get(&loss).cloned().unwrap_or_default()
+    /// The notifications that nobody has doubted since `since`.
+    pub fn undoubted(&self, loss: Loss, since: Instant) -> Notifications {
+        let by_loss = self.by_loss.lock();
+        let Some(watched) = by_loss.get(&loss) else { return Notifications::new() };
+
+        let mut notifications = watched.notifications.clone();
+        notifications.retain(|key, _| watched.doubted_at.get(key).is_none_or(|doubted| *doubted < since));
+        notifications
     }
 
     pub fn end(&self, loss: Loss) {

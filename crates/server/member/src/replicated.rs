@@ -99,7 +99,7 @@ impl ReplicatedState {
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             leases: Leases::new(&catalog),
-            in_flight: InFlightElsewhere::default(),
+            in_flight: InFlightElsewhere::new(me),
             catalog: RwLock::new(catalog),
             store,
             unreadable: OnceLock::new(),

@@ -220,7 +220,6 @@ async fn ingest<T: Send>(
 
     let engine: &Engine = &call.server.engine;
     let begun = Instant::now();
-    engine.note_request();
     engine.ready().await.map_err(|error| engine_refusal(&error))?;
     let waited = begun.elapsed();
 

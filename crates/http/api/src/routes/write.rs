@@ -180,7 +180,6 @@ async fn ingest(
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
     } else {
-        engine.note_request();
         engine.ready().await.map_err(Refusal::Write)?;
 
         let mut write = engine.write(db, rp, *precision);

@@ -93,6 +93,10 @@ pub async fn handle(
         *request.uri_mut() = uri;
     }
 
+    if origin::has_proxy_header(request.headers()) {
+        server.engine.note_proxied_request();
+    }
+
     let origins = &server.settings.origins;
     let origin = request.headers().get(ORIGIN).filter(|origin| origins.allow(origin)).cloned();
     let gzip = gzip::is_accepted(request.headers());

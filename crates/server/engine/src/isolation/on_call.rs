@@ -34,7 +34,6 @@ impl Engine {
     /// A proxy has chosen this member because it had quorum. A request that `is_proxied` therefore fails if the member is cut
     /// off while it waits and the proxy has moved on, so that its retry reaches the majority.
     pub async fn ready_for_on_call(&self, is_proxied: bool) -> Result<(), ClusterError> {
-        self.note_request();
         if self.isolated_engine().is_some() {
             return Ok(());
         }
@@ -56,16 +55,16 @@ impl Engine {
         }
 
         // Half of the wait for the isolation is enough for a proxy's checks. It keeps using a member only if no other has quorum.
-        let is_in_use = self.last_request.lock().elapsed() < isolates_after.unwrap_or_default() / 2;
+        let is_in_use = self.last_proxied.lock().elapsed() < isolates_after.unwrap_or_default() / 2;
         if is_proxied && !is_in_use && self.has_partial_view() {
             return Err(ClusterError::Unavailable("this member has just lost quorum: try again".to_owned()));
         }
         Ok(())
     }
 
-    /// Notes that a client has chosen this member, for [`Self::ready_for_on_call`].
-    pub fn note_request(&self) {
-        *self.last_request.lock() = Instant::now();
+    /// Notes that a proxy has chosen this member, for [`Self::ready_for_on_call`].
+    pub fn note_proxied_request(&self) {
+        *self.last_proxied.lock() = Instant::now();
     }
 
     pub(crate) async fn propose_on_call(

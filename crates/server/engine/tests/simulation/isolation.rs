@@ -581,6 +581,21 @@ fn an_isolated_member_ignores_resent_points_but_not_a_clock_that_was_set_back() 
 }
 
 #[test]
+fn an_isolated_member_evaluates_an_older_point_of_another_series_in_the_group() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.kill_majority().await;
+        let client = scene.client(3);
+        for (series, level, seconds) in [("m,disk=a", WARNING, 1000), ("m,disk=b", CRITICAL, 990)] {
+            let line = point(series, "h", level, 1_700_000_000 + seconds);
+            write_lines(&client, series.to_owned(), line).await.unwrap();
+            scene.wait_for(&["h"], level).await;
+        }
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn a_member_that_has_missed_a_merge_does_not_notify_of_its_backfill() {
     super::scene(async || {
         // Without checkpoints, the copy of an isolated member runs the backfilled points again.
@@ -669,7 +684,7 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
 }
 
 /// The owner of a receiver is cut off during a delivery, which arrives `delay` after the recovery. It never returns.
-async fn deliver_late(timeout: &str, delay: Duration, restarts_leader: bool) {
+async fn deliver_late(timeout: &str, delay: Duration, restarts_leader: bool, expected: &[&str]) {
     let (mut scene, owner, other) = with_timeout(timeout).await;
     let held = scene.story.receivers.hold_next("slow");
     scene.write(other, &["h0"], CRITICAL).await;
@@ -691,23 +706,26 @@ async fn deliver_late(timeout: &str, delay: Duration, restarts_leader: bool) {
     }
 
     tokio::time::sleep(Duration::from_secs(60)).await;
-    assert_eq!(scene.story.receivers.levels("slow", "h0"), [CRITICAL, OK, CRITICAL, OK]);
+    assert_eq!(scene.story.receivers.levels("slow", "h0"), expected);
     scene.story.close().await;
 }
 
+const CORRECTED: &[&str] = &[CRITICAL, OK, CRITICAL, OK];
+
 #[test]
 fn a_late_delivery_is_corrected_once_although_its_member_never_returns() {
-    super::scene(async || deliver_late("30s", Duration::ZERO, false).await);
+    super::scene(async || deliver_late("30s", Duration::ZERO, false, CORRECTED).await);
 }
 
 #[test]
 fn a_late_delivery_is_corrected_although_the_leader_restarts() {
-    super::scene(async || deliver_late("30s", Duration::ZERO, true).await);
+    super::scene(async || deliver_late("30s", Duration::ZERO, true, CORRECTED).await);
 }
 
 #[test]
 fn a_late_delivery_is_corrected_after_a_long_timeout() {
-    super::scene(async || deliver_late("70s", Duration::from_secs(50), false).await);
+    let corrected_twice = &[CRITICAL, OK, OK, CRITICAL, OK];
+    super::scene(async || deliver_late("70s", Duration::from_secs(50), false, corrected_twice).await);
 }
 
 #[test]

@@ -360,12 +360,12 @@ fn a_member_that_a_proxy_has_left_refuses_the_proxied_silences_that_waited_for_i
 
 /// This is what the last survivor sees if the other machines are off.
 #[test]
-fn a_member_that_still_gets_writes_accepts_the_proxied_silences_that_waited_for_its_isolation() {
+fn a_member_that_a_proxy_still_uses_accepts_the_proxied_silences_that_waited_for_its_isolation() {
     super::scene(async || {
         let fleet = without_quorum().await;
         let write = async {
             sleep(ISOLATED_AFTER * 3 / 4).await;
-            fleet.scene.on(3, async |engine| engine.note_request()).await;
+            fleet.scene.on(3, async |engine| engine.note_proxied_request()).await;
         };
 
         let (accepted, ()) = tokio::join!(accepts_direct_and_proxied(&fleet.scene), write);

@@ -13,7 +13,7 @@ use catalog::Command;
 use cluster::MemberId;
 use cluster::gossip::DiscoveredMember;
 use model::Time;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -48,32 +48,35 @@ pub async fn watch_late_deliveries(member: Arc<Member>) {
 impl Member {
     async fn watch(&self, loss: Loss) {
         let began = Instant::now();
-        let Some(process) = self.gossiped(loss.member).filter(|_| loss.member != self.me()) else { return };
+        let Some(process) = self.gossiped(loss.member) else { return };
 
-        for (delay, keys) in self.by_correction_delay(loss) {
+        for (attempt_time, keys) in self.by_attempt_time(loss, began) {
+            let attempts_end = began + attempt_time;
             let reported = self.wait_until_reported(loss.member, process.about.started);
-            if timeout_at(began + delay, reported).await.is_ok() {
+            if timeout_at(attempts_end + CORRECTION_MARGIN, reported).await.is_ok() {
                 return;
             }
-            self.correct(loss, &keys).await;
+            self.correct(loss, &keys, attempts_end).await;
         }
     }
 
-    /// The groups with notifications in flight, by the time after which their attempts have ended.
-    fn by_correction_delay(&self, loss: Loss) -> BTreeMap<Duration, Vec<GroupKey>> {
-        let mut delays = BTreeMap::new();
-        let mut by_delay: BTreeMap<Duration, Vec<GroupKey>> = BTreeMap::new();
-        for key in self.replicated().in_flight.get(loss).into_keys() {
-            let delay = delays.entry(key.receiver).or_insert_with(|| self.correction_delay(&key));
-            by_delay.entry(*delay).or_default().push(key);
+    /// The groups with notifications in flight, by the time after which their attempts have ended. Most attempts end long
+    /// before a long timeout, so its groups are listed under the shortest time too.
+    fn by_attempt_time(&self, loss: Loss, began: Instant) -> BTreeMap<Duration, BTreeSet<GroupKey>> {
+        let mut by_receiver = BTreeMap::new();
+        let mut by_time: BTreeMap<Duration, BTreeSet<GroupKey>> = BTreeMap::new();
+        for key in self.replicated().in_flight.undoubted(loss, began).into_keys() {
+            let longest = by_receiver.entry(key.receiver).or_insert_with(|| self.attempt_time(&key));
+            by_time.entry(*longest).or_default().insert(key.clone());
+            by_time.entry(ATTEMPT_TIME_MIN).or_default().insert(key);
         }
-        by_delay
+        by_time
     }
 
-    fn correction_delay(&self, key: &GroupKey) -> Duration {
+    fn attempt_time(&self, key: &GroupKey) -> Duration {
         let handler = self.catalog().alerting().subscription(key.receiver).map(|to| to.handler.spec.clone());
         let timeout = handler.and_then(|handler| self.replicated().deliverer.timeout(&handler));
-        timeout.unwrap_or_default().clamp(ATTEMPT_TIME_MIN, ATTEMPT_TIME_MAX) + CORRECTION_MARGIN
+        timeout.unwrap_or_default().clamp(ATTEMPT_TIME_MIN, ATTEMPT_TIME_MAX)
     }
 
     /// Waits until a process has stopped in an orderly way, or works again. It then reports its own deliveries.
@@ -88,12 +91,11 @@ impl Member {
         }
     }
 
-    async fn correct(&self, loss: Loss, keys: &[GroupKey]) {
+    async fn correct(&self, loss: Loss, keys: &BTreeSet<GroupKey>, attempts_end: Instant) {
         let in_flight = &self.replicated().in_flight;
-        let mut superseded = in_flight.get(loss);
+        let mut superseded = in_flight.undoubted(loss, attempts_end);
         superseded.retain(|key, content| {
-            keys.binary_search(key).is_ok()
-                && self.catalog().alerting().is_superseded(key, content, Time::MAX)
+            keys.contains(key) && self.catalog().alerting().is_superseded(key, content, Time::MAX)
         });
 
         let is_earlier = |id: &MemberId| *id < self.me() && self.is_seen(*id);
@@ -102,7 +104,7 @@ impl Member {
 
         // Without quorum, this member knows neither which members are down nor what receivers have.
         if !superseded.is_empty() && self.no_quorum().is_none() && self.linearizable().await.is_ok() {
-            let undoubted = in_flight.get(loss);
+            let undoubted = in_flight.undoubted(loss, attempts_end);
             superseded.retain(|key, _| undoubted.contains_key(key));
             self.doubt_deliveries(loss.member, superseded).await;
         }

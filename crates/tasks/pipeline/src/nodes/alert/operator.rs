@@ -405,6 +405,8 @@ impl Operator {
 
         let point = Observation { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
         let Some(transition) = self.observe(cx, states, group, level, point) else { return false };
+        self.note_event_series(cx, states, run, row);
+
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
         let event_data = EventData { group, name: rows.name(row), tags, fields, data };

@@ -6,8 +6,10 @@ use crate::edge::Run;
 use crate::node::{Cx, Timeliness};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
+use crate::nodes::alert::timeline::series_key;
 use crate::state::States;
 use model::Time;
+use std::num::NonZeroU16;
 
 /// A live point that is further behind its alert is no retry. Its source's clock may have been set back.
 const RETRY_AGE_MAX: Time = 300_000_000_000;
@@ -15,8 +17,9 @@ const RETRY_AGE_MAX: Time = 300_000_000_000;
 /// Which points of an entry an alert skips.
 #[derive(Clone, Copy)]
 pub(super) enum SkippedPoints {
-    /// Those from up to so many nanoseconds before its last event.
-    BeforeLastEvent(Time),
+    /// Those of the series of its last event, from shortly before that.
+    Resent,
+    BeforeLastEvent,
     All,
 }
 
@@ -26,7 +29,7 @@ impl Operator {
         let isolation = self.isolation.as_deref();
         if cx.timeliness == Timeliness::Live {
             // The writes that have waited for an isolation arrive in any order, and their writers may have repeated them.
-            return isolation?.began_by(cx.identity).map(|_| SkippedPoints::BeforeLastEvent(RETRY_AGE_MAX));
+            return isolation?.began_by(cx.identity).map(|_| SkippedPoints::Resent);
         }
 
         // The member that has backfilled them has notified of their events, and this copy has no record of that.
@@ -35,7 +38,14 @@ impl Operator {
         }
 
         // The topics would drop the event of an older point, and then differ from the node.
-        Some(SkippedPoints::BeforeLastEvent(Time::MAX))
+        Some(SkippedPoints::BeforeLastEvent)
+    }
+
+    /// Call this for a point that has caused an event.
+    pub(super) fn note_event_series(&self, cx: &Cx<'_>, states: &mut States<Memory>, run: &Run, row: usize) {
+        if self.isolation.is_some() {
+            states.get(run.groups[row]).event_series = Some(series_hash(cx, run, row));
+        }
     }
 
     pub(super) fn skips(
@@ -46,13 +56,21 @@ impl Operator {
         run: &Run,
         row: usize,
     ) -> bool {
-        let SkippedPoints::BeforeLastEvent(age_max) = skipped else { return true };
-
         let group = run.groups[row];
+        let memory = states.peek(group);
+        let event_series = memory.and_then(|memory| memory.event_series);
+        let is_other_series = |series| series != series_hash(cx, run, row);
+        let age_max = match skipped {
+            SkippedPoints::All => return true,
+            SkippedPoints::Resent if event_series.is_some_and(is_other_series) => return false,
+            SkippedPoints::Resent => RETRY_AGE_MAX,
+            SkippedPoints::BeforeLastEvent => Time::MAX,
+        };
+
         let time = run.rows.times[row];
         let latest = time.saturating_add(age_max).min(cx.now.saturating_add(Timeliness::AHEAD_MAX));
         let later = time.saturating_add(1)..=latest;
-        if !states.peek(group).and_then(Memory::last).is_some_and(|last| later.contains(&last)) {
+        if !memory.and_then(Memory::last).is_some_and(|last| later.contains(&last)) {
             return false;
         }
 
@@ -65,4 +83,9 @@ impl Operator {
         };
         id(run.rows.tags.get(row, cx.series)) == id(&group.tags)
     }
+}
+
+fn series_hash(cx: &Cx<'_>, run: &Run, row: usize) -> NonZeroU16 {
+    let key = series_key(run.rows.name(row), run.rows.tags.get(row, cx.series));
+    NonZeroU16::new(key as u16).unwrap_or(NonZeroU16::MIN)
 }
