@@ -386,6 +386,7 @@ fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
             url: section.url.clone(),
             remote_write_url: section.remote_write_url.clone(),
             external_url: section.external_url.clone(),
+            evaluation_interval: section.evaluation_interval,
             query_offset: section.query_offset,
             external_labels: section.external_labels.clone(),
             headers: section.headers.clone(),

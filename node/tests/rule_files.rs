@@ -113,6 +113,23 @@ impl Setup {
 }
 
 #[test]
+fn a_group_without_an_interval_has_that_of_its_store() {
+    let store = FakeStore::start();
+    let site = Site::new();
+    site.configure(&format!("{}evaluation-interval = \"300ms\"\n", store.section()));
+    let setup = Setup { server: site.start(), site, store, pager: Pager::start() };
+    let interval = || setup.get("/api/v1/rules")["data"]["groups"][0]["interval"].clone();
+
+    setup.apply(&HOSTS.replace("    interval: 200ms\n", ""), &[]);
+    assert_eq!(interval(), 0.3);
+    assert_eq!(setup.get("/kapacitor/v1/rules/node")["groups"][0].get("interval"), None);
+    setup.fire_db1();
+
+    setup.apply(HOSTS, &[]);
+    assert_eq!(interval(), 0.2);
+}
+
+#[test]
 fn an_alert_has_the_labels_and_annotations_of_prometheus() {
     let setup = Setup::start("", &[]);
     setup.fire_db1();

@@ -69,7 +69,7 @@ async fn gather(server: &Server, request: &PageRequest, view: &TaskView, task: &
         state,
         problem,
         is_shadow: task.shadow,
-        interval: task.group.interval(),
+        interval: task.interval(),
         evaluated_at: status.evaluated_at,
         rules: rules.collect(),
         may_change: request.may_change,

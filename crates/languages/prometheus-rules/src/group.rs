@@ -6,8 +6,6 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-const DEFAULT_INTERVAL: i64 = 60_000_000_000;
-
 /// The groups of one file, and how they run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -157,11 +155,6 @@ impl Group {
     pub fn check_with_rules(&self) -> Result<(), String> {
         self.check()?;
         self.rules.iter().try_for_each(Rule::check)
-    }
-
-    /// In nanoseconds.
-    pub fn interval(&self) -> i64 {
-        self.interval.map(|interval| interval.0).filter(|nanos| *nanos > 0).unwrap_or(DEFAULT_INTERVAL)
     }
 
     pub fn accepts_partial_results(&self) -> bool {

@@ -1,10 +1,13 @@
 //! The task of a rule group. Its script has the group as JSON, in the only argument of `ruleGroup`.
 
+use crate::duration::Duration;
 use crate::{Group, Rule, RuleFile, RuleKey, SHADOW_TOPIC, TOPIC};
 use serde::{Deserialize, Serialize};
 
 /// A longer name is cut off in the task's ID.
 const ID_PART_BYTES_MAX: usize = 200;
+
+const DEFAULT_INTERVAL: i64 = 60_000_000_000;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupTask {
@@ -15,12 +18,21 @@ pub struct GroupTask {
     /// See [`RuleFile::shadow`].
     pub shadow: bool,
     pub group: Group,
+    /// The store's interval when the file was applied, if the group has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_interval: Option<Duration>,
 }
 
 impl RuleFile {
     pub fn into_tasks(self, name: &str) -> Vec<GroupTask> {
         let RuleFile { store, shadow, groups } = self;
-        let task = |group| GroupTask { file: name.to_owned(), store: store.clone(), shadow, group };
+        let task = |group| GroupTask {
+            file: name.to_owned(),
+            store: store.clone(),
+            shadow,
+            group,
+            store_interval: None,
+        };
         groups.into_iter().map(task).collect()
     }
 
@@ -49,6 +61,18 @@ impl GroupTask {
 
     pub fn topic(&self) -> &'static str {
         if self.shadow { SHADOW_TOPIC } else { TOPIC }
+    }
+
+    /// Gives a group without an interval that of its store, in nanoseconds.
+    pub fn inherit_interval(&mut self, interval: i64) {
+        if positive(self.group.interval).is_none() {
+            self.store_interval = Some(Duration(interval));
+        }
+    }
+
+    /// In nanoseconds.
+    pub fn interval(&self) -> i64 {
+        positive(self.group.interval).or(positive(self.store_interval)).unwrap_or(DEFAULT_INTERVAL)
     }
 
     pub fn script(&self) -> String {
@@ -99,8 +123,13 @@ impl Rules {
 
     /// In nanoseconds.
     pub fn interval(&self) -> i64 {
-        self.task.group.interval()
+        self.task.interval()
     }
+}
+
+/// As in Prometheus, an interval of 0 is none.
+fn positive(interval: Option<Duration>) -> Option<i64> {
+    interval.map(|interval| interval.0).filter(|nanos| *nanos > 0)
 }
 
 fn argument(script: &str) -> Option<&str> {

@@ -94,7 +94,12 @@ impl Engine {
     /// Replaces the groups of a file. Rules that are still there keep their alerts, and a disabled group stays disabled.
     pub async fn set_rule_file(&self, name: &str, file: RuleFile) -> Result<(), TaskError> {
         self.check_rule_file(name, &file).await?;
-        let groups = file.into_tasks(name);
+        let mut groups = file.into_tasks(name);
+        for group in &mut groups {
+            if let Ok(store) = self.stores().find(&group.store) {
+                group.inherit_interval(store.evaluation_interval);
+            }
+        }
 
         // This comes first, so that a renamed group continues the alerts of its predecessor.
         let ids: BTreeSet<String> = groups.iter().map(GroupTask::id).collect();

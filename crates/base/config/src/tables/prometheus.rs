@@ -16,6 +16,8 @@ tables! {
         /// URL to which recording rules and ALERTS are written, such as http://prometheus:9090/api/v1/write. If empty, recording
         /// rules are refused.
         remote_write_url "remote-write-url": String = "";
+        /// Interval of the groups that have none. A changed value takes effect with the next edit of their file.
+        evaluation_interval "evaluation-interval": Duration = minutes(1), filled;
         /// Evaluates rules this far in the past, so that late samples count. A group's query_offset overrides it.
         query_offset "query-offset": Duration = Duration::ZERO;
         /// Labels that notifications get unless their alerts have them; $externalLabels in templates.

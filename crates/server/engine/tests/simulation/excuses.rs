@@ -26,7 +26,9 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
             }
-            Excuse::UnflushedPointLost => (GUARANTEES, "Power failure of a single server, or of most members of a cluster"),
+            Excuse::UnflushedPointLost => {
+                (GUARANTEES, "Power failure of a single server, or of most members of a cluster")
+            }
         }
     }
 

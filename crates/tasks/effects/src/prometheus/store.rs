@@ -38,6 +38,7 @@ pub struct Settings {
     pub remote_write_url: String,
     /// Empty means `url`.
     pub external_url: String,
+    pub evaluation_interval: Duration,
     pub query_offset: Duration,
     pub external_labels: BTreeMap<String, String>,
     pub headers: BTreeMap<String, String>,
@@ -51,6 +52,8 @@ pub struct Settings {
 
 pub struct Store {
     pub name: String,
+    /// In nanoseconds, for groups that set none.
+    pub evaluation_interval: i64,
     /// In nanoseconds, for groups that set none.
     query_offset: i64,
     pub external_labels: TagSet,
@@ -108,9 +111,11 @@ impl Store {
             settings.external_url
         };
 
+        let nanos = |duration: Duration| i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX);
         Ok(Store {
             name: settings.name,
-            query_offset: i64::try_from(settings.query_offset.as_nanos()).unwrap_or(i64::MAX),
+            evaluation_interval: nanos(settings.evaluation_interval),
+            query_offset: nanos(settings.query_offset),
             external_labels: TagSet::new(
                 settings.external_labels.iter().filter(|(_, value)| !value.is_empty()),
             ),
