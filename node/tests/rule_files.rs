@@ -116,17 +116,31 @@ impl Setup {
 fn a_group_without_an_interval_has_that_of_its_store() {
     let store = FakeStore::start();
     let site = Site::new();
-    site.configure(&format!("{}evaluation-interval = \"300ms\"\n", store.section()));
-    let setup = Setup { server: site.start(), site, store, pager: Pager::start() };
-    let interval = || setup.get("/api/v1/rules")["data"]["groups"][0]["interval"].clone();
+    let section = store.section();
+    site.configure(&format!("{section}evaluation-interval = '300ms'\n"));
+    let mut setup = Setup { server: site.start(), site, store, pager: Pager::start() };
+    let interval = |setup: &Setup| setup.get("/api/v1/rules")["data"]["groups"][0]["interval"].clone();
+    let warns = |setup: &Setup| {
+        setup.site.kapacitor(&["show", "node.hosts"]).contains("although evaluation-interval is 1s")
+    };
 
-    setup.apply(&HOSTS.replace("    interval: 200ms\n", ""), &[]);
-    assert_eq!(interval(), 0.3);
+    let rules = HOSTS.replace("    interval: 200ms\n", "");
+    setup.apply(&rules, &[]);
+    assert_eq!(interval(&setup), 0.3);
     assert_eq!(setup.get("/kapacitor/v1/rules/node")["groups"][0].get("interval"), None);
     setup.fire_db1();
 
+    drop(setup.server);
+    setup.site.configure(&format!("{section}evaluation-interval = '1s'\n"));
+    setup.server = setup.site.start();
+    assert!(warns(&setup));
+
+    setup.apply(&rules.replace("is at", "has reached"), &[]);
+    assert_eq!(interval(&setup), 1.0);
+    assert!(!warns(&setup));
+
     setup.apply(HOSTS, &[]);
-    assert_eq!(interval(), 0.2);
+    assert_eq!(interval(&setup), 0.2);
 }
 
 #[test]

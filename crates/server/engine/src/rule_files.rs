@@ -8,7 +8,7 @@ use effects::prometheus::Stores;
 use member::host::queries::GetRuleGroups;
 use model::Name;
 use pipeline::nodes::rule_group::status::{GroupStatus, RuleStatus};
-use prometheus_rules::{GroupTask, RuleFile, RuleKey, Rules};
+use prometheus_rules::{GroupTask, RuleFile, RuleKey, Rules, duration};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -158,6 +158,15 @@ impl Engine {
             return Err(TaskError::Start(why));
         }
         Ok(())
+    }
+
+    /// A warning if a group has the interval of its store, and that has changed since its file was applied.
+    pub(crate) fn outdated_interval(&self, group: &GroupTask) -> Option<String> {
+        let inherited = duration::format(group.store_interval?.0);
+        let configured = duration::format(self.stores().find(&group.store).ok()?.evaluation_interval);
+        (inherited != configured).then(|| {
+            format!("it runs every {inherited}, although evaluation-interval is {configured}: apply its file with any change to a rule")
+        })
     }
 
     /// The running groups that the request selects, in the order of their IDs.

@@ -12,7 +12,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 
 impl Engine {
-    /// Warnings about the receivers in a task's script that this server's configuration makes unusable.
+    /// Warnings about the parts of a task that do not fit this server's configuration, such as unusable receivers.
     pub fn task_warnings(&self, task: &Task) -> Vec<String> {
         let posts = self.missing_endpoints(task).into_iter();
         let posts = posts.map(|(node, why)| format!("{node} posts nothing: {why}"));
@@ -22,7 +22,8 @@ impl Engine {
         let tables = tables.filter(|(_, name)| !self.catalog().tables().contains_key(*name));
         let tables =
             tables.map(|(node, name)| format!("{node} uses its defaults: there is no table {name:?}"));
-        posts.chain(alerts).chain(tables).collect()
+        let interval = task.rule_group().and_then(|rules| self.outdated_interval(&rules.task));
+        posts.chain(alerts).chain(tables).chain(interval).collect()
     }
 
     /// The running tasks that post to endpoints which the configuration lacks.

@@ -79,6 +79,11 @@ impl InFlightElsewhere {
         }
     }
 
+    pub fn groups(&self, loss: Loss) -> Vec<GroupKey> {
+        let by_loss = self.by_loss.lock();
+        by_loss.get(&loss).into_iter().flat_map(|watched| watched.notifications.keys().cloned()).collect()
+    }
+
     /// The notifications that nobody has doubted since `since`.
     pub fn undoubted(&self, loss: Loss, since: Instant) -> Notifications {
         let by_loss = self.by_loss.lock();

@@ -16,7 +16,7 @@ tables! {
         /// URL to which recording rules and ALERTS are written, such as http://prometheus:9090/api/v1/write. If empty, recording
         /// rules are refused.
         remote_write_url "remote-write-url": String = "";
-        /// Interval of the groups that have none. A changed value takes effect with the next edit of their file.
+        /// Interval of the groups that have none. They get a changed value when their file is next stored.
         evaluation_interval "evaluation-interval": Duration = minutes(1), filled;
         /// Evaluates rules this far in the past, so that late samples count. A group's query_offset overrides it.
         query_offset "query-offset": Duration = Duration::ZERO;

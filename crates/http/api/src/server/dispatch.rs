@@ -93,7 +93,9 @@ pub async fn handle(
         *request.uri_mut() = uri;
     }
 
-    if origin::has_proxy_header(request.headers()) {
+    // A proxy also checks the members that it does not use.
+    let is_check = matches!(request.uri().path(), "/ready" | "/health" | "/ping" | "/kapacitor/v1/ping");
+    if !is_check && origin::has_proxy_header(request.headers()) {
         server.engine.note_proxied_request();
     }
 

@@ -56,11 +56,11 @@ impl Engine {
         let fork = isolated.catalog().alerting().rejoins.fork;
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
 
-        let gap = || shard::clock::wall() - since * 1_000_000_000;
-        let pauses_deadmen = self.must_pause_deadmen(isolated, gap).shared();
+        let gap_began = since * 1_000_000_000;
+        let pauses_deadmen = self.must_pause_deadmen(isolated, gap_began).shared();
         let announce = async || {
             if pauses_deadmen.clone().await {
-                Backfilling(gap()).announce(&self.host, &*self.membership).await;
+                Backfilling(shard::clock::wall() - gap_began).announce(&self.host, &*self.membership).await;
             }
         };
         let cluster = self.cluster().map_err(Failure::permanent)?;
@@ -109,7 +109,7 @@ impl Engine {
     }
 
     /// Whether the cluster's deadmen would mistake the hosts whose points are being backfilled for silent ones.
-    async fn must_pause_deadmen(&self, isolated: &Engine, gap: impl Fn() -> i64) -> bool {
+    async fn must_pause_deadmen(&self, isolated: &Engine, gap_began: model::Time) -> bool {
         if !self.catalog().has_version_5() {
             return true;
         }
@@ -122,7 +122,8 @@ impl Engine {
         // A majority that has kept running has judged this member's hosts all along. Pauses would let a member that is cut off
         // again and again keep it from reporting any other host.
         let quorum_times = self.membership.call_all(&GetQuorumTime).await.received;
-        quorum_times.iter().all(|(_, time)| time.as_nanos() < gap().max(0) as u128)
+        let gap = Duration::from_nanos((shard::clock::wall() - gap_began).max(0) as u64);
+        quorum_times.iter().all(|(_, time)| *time < gap)
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.

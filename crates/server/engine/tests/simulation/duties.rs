@@ -227,7 +227,7 @@ fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
 fn a_takeover_that_is_proposed_repeatedly_causes_one_correction() {
     super::scene(async || {
         let Cast { mut scene, sick, healthy } = Cast::open(Sync::Always, None, ControlRole::Follower).await;
-        let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "1h"});
+        let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "30s"});
         scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
         scene.story.prepare().await.unwrap();
 

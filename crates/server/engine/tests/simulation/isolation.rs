@@ -581,16 +581,19 @@ fn an_isolated_member_ignores_resent_points_but_not_a_clock_that_was_set_back() 
 }
 
 #[test]
-fn an_isolated_member_evaluates_an_older_point_of_another_series_in_the_group() {
+fn in_isolation_an_older_point_of_another_series_raises_an_alert_but_does_not_resolve_it() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         scene.kill_majority().await;
         let client = scene.client(3);
-        for (series, level, seconds) in [("m,disk=a", WARNING, 1000), ("m,disk=b", CRITICAL, 990)] {
+        let points = [("m,disk=a", WARNING, 1000), ("m,disk=b", OK, 980), ("m,disk=c", CRITICAL, 990)];
+        for (series, level, seconds) in points {
             let line = point(series, "h", level, 1_700_000_000 + seconds);
             write_lines(&client, series.to_owned(), line).await.unwrap();
-            scene.wait_for(&["h"], level).await;
         }
+
+        scene.wait_for(&["h"], CRITICAL).await;
+        assert_eq!(scene.story.receivers.levels("script", "h"), [WARNING, CRITICAL]);
         scene.story.close().await;
     });
 }

@@ -50,7 +50,7 @@ impl Member {
         let began = Instant::now();
         let Some(process) = self.gossiped(loss.member) else { return };
 
-        for (attempt_time, keys) in self.by_attempt_time(loss, began) {
+        for (attempt_time, keys) in self.by_attempt_time(loss) {
             let attempts_end = began + attempt_time;
             let reported = self.wait_until_reported(loss.member, process.about.started);
             if timeout_at(attempts_end + CORRECTION_MARGIN, reported).await.is_ok() {
@@ -62,10 +62,10 @@ impl Member {
 
     /// The groups with notifications in flight, by the time after which their attempts have ended. Most attempts end long
     /// before a long timeout, so its groups are listed under the shortest time too.
-    fn by_attempt_time(&self, loss: Loss, began: Instant) -> BTreeMap<Duration, BTreeSet<GroupKey>> {
+    fn by_attempt_time(&self, loss: Loss) -> BTreeMap<Duration, BTreeSet<GroupKey>> {
         let mut by_receiver = BTreeMap::new();
         let mut by_time: BTreeMap<Duration, BTreeSet<GroupKey>> = BTreeMap::new();
-        for key in self.replicated().in_flight.undoubted(loss, began).into_keys() {
+        for key in self.replicated().in_flight.groups(loss) {
             let longest = by_receiver.entry(key.receiver).or_insert_with(|| self.attempt_time(&key));
             by_time.entry(*longest).or_default().insert(key.clone());
             by_time.entry(ATTEMPT_TIME_MIN).or_default().insert(key);

@@ -392,6 +392,10 @@ impl Operator {
 
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
+        if level < current && self.may_be_resent(cx, states, run, row) {
+            return false;
+        }
+
         let memory = states.peek(group);
         if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);

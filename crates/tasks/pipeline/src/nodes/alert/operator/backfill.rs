@@ -19,6 +19,7 @@ const RETRY_AGE_MAX: Time = 300_000_000_000;
 pub(super) enum SkippedPoints {
     /// Those of the series of its last event, from shortly before that.
     Resent,
+    /// Those of any series, however old.
     BeforeLastEvent,
     All,
 }
@@ -56,21 +57,37 @@ impl Operator {
         run: &Run,
         row: usize,
     ) -> bool {
-        let group = run.groups[row];
-        let memory = states.peek(group);
-        let event_series = memory.and_then(|memory| memory.event_series);
-        let is_other_series = |series| series != series_hash(cx, run, row);
-        let age_max = match skipped {
-            SkippedPoints::All => return true,
-            SkippedPoints::Resent if event_series.is_some_and(is_other_series) => return false,
-            SkippedPoints::Resent => RETRY_AGE_MAX,
-            SkippedPoints::BeforeLastEvent => Time::MAX,
-        };
+        match skipped {
+            SkippedPoints::Resent => {
+                let event_series = states.peek(run.groups[row]).and_then(|memory| memory.event_series);
+                self.precedes_last_event(RETRY_AGE_MAX, cx, states, run, row)
+                    && event_series.is_none_or(|series| series == series_hash(cx, run, row))
+            }
+            SkippedPoints::BeforeLastEvent => self.precedes_last_event(Time::MAX, cx, states, run, row),
+            SkippedPoints::All => true,
+        }
+    }
 
+    /// An older point of another series may be new or resent. It can therefore raise the level, but not lower it.
+    pub(super) fn may_be_resent(&self, cx: &Cx<'_>, states: &States<Memory>, run: &Run, row: usize) -> bool {
+        matches!(self.skipped_points(cx), Some(SkippedPoints::Resent))
+            && self.precedes_last_event(RETRY_AGE_MAX, cx, states, run, row)
+    }
+
+    /// Whether a point is from up to `age_max` nanoseconds before the last event of its alert.
+    fn precedes_last_event(
+        &self,
+        age_max: Time,
+        cx: &Cx<'_>,
+        states: &States<Memory>,
+        run: &Run,
+        row: usize,
+    ) -> bool {
+        let group = run.groups[row];
         let time = run.rows.times[row];
         let latest = time.saturating_add(age_max).min(cx.now.saturating_add(Timeliness::AHEAD_MAX));
         let later = time.saturating_add(1)..=latest;
-        if !memory.and_then(Memory::last).is_some_and(|last| later.contains(&last)) {
+        if !states.peek(group).and_then(Memory::last).is_some_and(|last| later.contains(&last)) {
             return false;
         }
 
@@ -85,6 +102,7 @@ impl Operator {
     }
 }
 
+/// It is short, because every group has room for one. A rare collision skips an older point of another series.
 fn series_hash(cx: &Cx<'_>, run: &Run, row: usize) -> NonZeroU16 {
     let key = series_key(run.rows.name(row), run.rows.tags.get(row, cx.series));
     NonZeroU16::new(key as u16).unwrap_or(NonZeroU16::MIN)
