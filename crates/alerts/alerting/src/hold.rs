@@ -125,6 +125,7 @@ impl Alerting {
                 let grace_ends = self.holds.stopping.values().copied().chain(self.renewal_deadline());
                 grace_ends.filter(|until| *until > now).min()
             }
+            Hold::Unconfirmed => self.end_of_interruption(now),
             Hold::Unreported => Some(now.saturating_add(CONFIRMATION_POLL_INTERVAL)),
             // Time intervals consist of whole minutes.
             Hold::Muted(_) => Some(now - now.rem_euclid(MINUTE) + MINUTE),

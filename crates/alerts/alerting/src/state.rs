@@ -50,6 +50,8 @@ pub struct Alerting {
     /// Set while another member may be notifying in isolation. Like the view, it is not stored, and only `plan` reads it.
     pub may_have_isolated_peer: bool,
     pub(crate) observations: Observations,
+    /// When points last bypassed this isolated member.
+    pub(crate) interrupted_at: Option<Time>,
     pub(crate) downtime: Option<Downtime>,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.

@@ -49,8 +49,8 @@ pub(crate) struct Observation {
     at: Time,
     /// What held the alert then. An observation from within a hold does not show that the alert has outlasted it.
     hold: Option<Hold>,
-    /// The last time since then that the source has had to report to other members.
-    interrupted_at: Option<Time>,
+    /// The source has had to report to other members since then.
+    is_interrupted: bool,
 }
 
 pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
@@ -98,11 +98,15 @@ impl Alerting {
             let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
             let key = AlertKey { topic: topic.clone(), id, task };
 
-            if let Some(alert) = alert.filter(|alert| alert.is_firing()) {
-                let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-                self.observations.insert(key, Observation { at, hold, interrupted_at: None });
-            } else {
+            let Some(alert) = alert.filter(|alert| alert.is_firing()) else {
                 self.observations.remove(&key);
+                continue;
+            };
+
+            let hold = self.hold(HoldScope::Tree, &topic, alert, at);
+            let replaced = self.observations.insert(key, Observation { at, hold, is_interrupted: false });
+            if replaced.is_some_and(|replaced| replaced.is_interrupted) {
+                self.holds.changed.insert(Hold::Unconfirmed);
             }
         }
     }
@@ -110,9 +114,22 @@ impl Alerting {
     /// Notes that points have bypassed this state, so no earlier observation is current. Call this while deliveries are
     /// paused.
     pub fn interrupt_observations(&mut self, now: Time) {
+        self.interrupted_at = Some(now);
+        self.holds.changed.insert(Hold::Unconfirmed);
         for observation in self.observations.values_mut() {
-            observation.interrupted_at = Some(now);
+            observation.is_interrupted = true;
         }
+    }
+
+    /// When interrupted observations count again. `None` if they do.
+    pub(crate) fn end_of_interruption(&self, now: Time) -> Option<Time> {
+        Some(self.interrupted_at?.saturating_add(UNCONTRADICTED_AFTER)).filter(|end| *end > now)
+    }
+
+    /// Whether the recovery of an alert may be among the points that have bypassed this state.
+    pub(crate) fn is_interrupted(&self, topic: &str, alert: &Alert, now: Time) -> bool {
+        self.end_of_interruption(now).is_some()
+            && self.observation(&topic.into(), alert).is_some_and(|observation| observation.is_interrupted)
     }
 
     /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an
@@ -162,7 +179,8 @@ impl Alerting {
         }
 
         let Some(observation) = self.observation(topic, alert) else { return false };
-        let silent_since = observation.interrupted_at.unwrap_or(observation.at);
+        let silent_since =
+            self.interrupted_at.filter(|_| observation.is_interrupted).unwrap_or(observation.at);
         if now.saturating_sub(silent_since) >= UNCONTRADICTED_AFTER {
             return true;
         }
@@ -173,7 +191,7 @@ impl Alerting {
             Some(_) => true,
         };
 
-        is_current(observation.at, now) && observation.interrupted_at.is_none() && !was_held
+        is_current(observation.at, now) && !observation.is_interrupted && !was_held
     }
 
     /// `None` with a full view, in which all queued events are sent.

@@ -97,7 +97,7 @@ impl Alerting {
 
     /// Whether this member is isolated, and may have missed an alert's recovery. It then leaves the alert out of routed
     /// notifications to the receivers that already have it.
-    pub(crate) fn may_have_recovered_elsewhere(&self, key: &AlertKey) -> bool {
+    pub(crate) fn may_have_recovered_elsewhere(&self, key: &AlertKey, now: Time) -> bool {
         if !self.mode().is_isolated() {
             return false;
         }
@@ -106,9 +106,7 @@ impl Alerting {
         let Some(alert) = self.topics.by_key(key).filter(|alert| !alert.source.is_summary()) else {
             return self.partial_view.is_some();
         };
-        HoldCheck { state: self, topic: &key.topic, alert, now: self.clock }
-            .unreported_in_isolation()
-            .is_some()
+        HoldCheck { state: self, topic: &key.topic, alert, now }.unreported_in_isolation().is_some()
     }
 
     /// Whether an alert's source has reported it after the command at an index.
@@ -230,7 +228,8 @@ impl HoldCheck<'_> {
     /// The alert's source does not send all its reports to this isolated member, which could therefore miss its recovery.
     fn unreported_in_isolation(&self) -> Option<Hold> {
         let MemberMode::Isolated { fork } = self.state.mode() else { return None };
-        let is_reported = self.state.is_reported_after(fork, self.alert);
+        let is_reported = self.state.is_reported_after(fork, self.alert)
+            && !self.state.is_interrupted(self.topic, self.alert, self.now);
         (!is_reported || self.state.partial_view.is_some()).then_some(Hold::Unconfirmed)
     }
 

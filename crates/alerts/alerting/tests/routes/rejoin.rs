@@ -21,18 +21,26 @@ impl Story {
         story
     }
 
-    /// Reports the alert `a` without reloading the catalog, which would lose the view and its observations.
     fn observe(&mut self, task: &str) -> &mut Story {
+        self.publish_by(task).age_observations()
+    }
+
+    /// Reports the alert `a` without reloading the catalog, which would lose the view and its observations.
+    fn publish_by(&mut self, task: &str) -> &mut Story {
         let command = self.publication("a", Critical, |event| {
             event.task = task.into();
             event.previous_level = Ok;
         });
         self.member.apply(&command).unwrap();
-        self.age_observations()
+        self.follow_changes()
     }
 
     fn age_observations(&mut self) -> &mut Story {
         self.member.catalog.alerting_mut().age_observations(self.now, true);
+        self.follow_changes()
+    }
+
+    fn follow_changes(&mut self) -> &mut Story {
         self.member.inputs.append(self.member.catalog.take_plan_inputs());
         self.owner.plan(&mut self.member, self.now);
         self
@@ -104,6 +112,22 @@ fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
 
     assert_eq!(story.until(120).age_observations().until(130).got, [""; 0]);
     assert_eq!(story.age_observations().until(140).got, ["140 webhook0 +a"]);
+}
+
+#[test]
+fn a_full_view_reminds_after_an_interruption_once_the_source_reports_or_two_minutes_have_passed() {
+    for (reports, reminder) in [(true, "110 webhook0 +a"), (false, "160 webhook0 +a")] {
+        let mut story = Story::routed(json!({"group_interval": "10s", "repeat_interval": "30s"}));
+        story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
+        assert_eq!(story.publish_by("first").until(40).got, ["30 webhook0 +a"]);
+
+        story.member.catalog.alerting_mut().interrupt_observations(story.now);
+        story.follow_changes().until(100);
+        if reports {
+            story.publish_by("first");
+        }
+        assert_eq!(story.until(170).got[1], reminder);
+    }
 }
 
 #[test]

@@ -117,8 +117,8 @@ impl Survey<'_> {
             Some(Hold::Unconfirmed) => listed.is_confirmed,
             _ => false,
         };
-        let is_shown =
-            (is_shown_anyway || !has_unheld) && !self.state.may_have_recovered_elsewhere(&listed.key);
+        let is_shown = (is_shown_anyway || !has_unheld)
+            && !self.state.may_have_recovered_elsewhere(&listed.key, self.context.now);
         ListedAlert { is_confirmed: is_shown, ..listed.clone() }
     }
 

@@ -111,7 +111,9 @@ impl<'a> Survey<'a> {
     /// Whether the next notification lists a firing alert.
     pub fn has_firing(&self) -> bool {
         self.has_unheld()
-            || self.still_listed().any(|(listed, _)| !self.state.may_have_recovered_elsewhere(&listed.key))
+            || self
+                .still_listed()
+                .any(|(listed, _)| !self.state.may_have_recovered_elsewhere(&listed.key, self.context.now))
     }
 
     /// An isolated member cannot know the group's other alerts, so it reports recoveries without closing the group.
@@ -205,7 +207,7 @@ fn current_alerts<'a>(
             }
 
             let has = notified_level(state, alert, entry, listed);
-            if has == alert.level() && state.may_have_recovered_elsewhere(key) {
+            if has == alert.level() && state.may_have_recovered_elsewhere(key, now) {
                 return Some(Hold::Unconfirmed);
             }
             state.view_hold(HoldScope::GroupPlan, &key.topic, alert, has, now)
