@@ -41,8 +41,9 @@ impl Held {
 pub struct Faults {
     /// The senders that had an event in flight when they failed.
     interrupted: BTreeMap<EventKey, BTreeSet<Sender>>,
-    /// By alert ID. The survivors of a crash cannot tell which of the pending events were in flight.
-    crashes_while_pending: BTreeMap<String, usize>,
+    /// The processes that crashed, by alert ID. The survivors cannot tell which of the events that are pending at their takeover
+    /// were in flight.
+    crashes_while_pending: BTreeMap<String, BTreeSet<usize>>,
     pub isolations: usize,
     pub rejoins: usize,
     /// The times whose writes a power failure may have lost.
@@ -104,8 +105,12 @@ impl InFlight {
 
     pub fn note_crash(&mut self, process: usize, pending: Vec<EventKey>, survivors: Survivors) {
         self.survivors.insert(process, survivors);
-        for id in BTreeSet::from_iter(pending.into_iter().map(|(id, ..)| id)) {
-            *self.faults.crashes_while_pending.entry(id).or_default() += 1;
+        self.note_pending(process, pending);
+    }
+
+    pub fn note_pending(&mut self, crashed: usize, pending: Vec<EventKey>) {
+        for (id, ..) in pending {
+            self.faults.crashes_while_pending.entry(id).or_default().insert(crashed);
         }
     }
 
@@ -161,7 +166,7 @@ impl Faults {
         let id = arrival.id();
         let of_alert = self.interrupted.iter().filter(|((alert_id, ..), _)| alert_id == id);
         let late: usize = of_alert.map(|(_, senders)| senders.len()).sum();
-        let allowed = self.rejoins + late + self.crashes_while_pending.get(id).unwrap_or(&0);
+        let allowed = self.rejoins + late + self.crashes_while_pending.get(id).map_or(0, BTreeSet::len);
 
         let corrections = earlier.iter().filter(|other| other.is_correction());
         let count = BTreeSet::from_iter(corrections.map(|other| &other.idempotency_key)).len() + 1;

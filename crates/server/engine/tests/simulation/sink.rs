@@ -6,9 +6,12 @@ use super::points::SINK_HANDLER;
 use super::rejoins::event_key;
 use alert_types::Delivery;
 use alerting::results::Outcome;
+use catalog::MemberId;
 use engine::Engine;
+use model::Level;
 use parking_lot::Mutex;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -24,6 +27,8 @@ pub struct Arrival {
     pub idempotency_key: String,
     pub event: Value,
     pub at: Instant,
+    /// For each isolated member that was sending it, the last level that it knew the sink to have got.
+    pub known_levels: Vec<String>,
 }
 
 impl Arrival {
@@ -31,7 +36,13 @@ impl Arrival {
         let event: Value = body.parse().expect("alerts are JSON");
         let text = |name: &str| event[name].as_str().unwrap_or_default().to_owned();
         let key = (text("id"), text("time"), text("level"));
-        Arrival { key, idempotency_key: idempotency_key.to_owned(), event, at: Instant::now() }
+        Arrival {
+            key,
+            idempotency_key: idempotency_key.to_owned(),
+            event,
+            at: Instant::now(),
+            known_levels: Vec::new(),
+        }
     }
 
     pub fn id(&self) -> &str {
@@ -76,7 +87,9 @@ impl Sink {
             let status = current_status.load(Relaxed);
             if status == 200 {
                 let key = request.header("idempotency-key").expect("a key");
-                accepted.lock().push(Arrival::new(key, request.text()));
+                let mut arrival = Arrival::new(key, request.text());
+                arrival.known_levels = senders.levels_known_in_isolation(&arrival.key);
+                accepted.lock().push(arrival);
             }
             senders.observe();
             Response::status(status)
@@ -103,11 +116,15 @@ pub struct Senders {
     /// In the order of their starts. Those that have ended are empty.
     processes: Arc<Mutex<Vec<Weak<Engine>>>>,
     in_flight: Arc<Mutex<InFlight>>,
+    /// The processes that have crashed, while no other has taken their duties.
+    unreplaced: Arc<Mutex<BTreeMap<MemberId, usize>>>,
 }
 
 impl Senders {
     /// Returns the number of the process.
     pub fn add(&self, engine: &Arc<Engine>) -> usize {
+        self.unreplaced.lock().remove(&engine.host.replicated.me);
+
         let mut processes = self.processes.lock();
         processes.push(Arc::downgrade(engine));
         processes.len() - 1
@@ -126,6 +143,25 @@ impl Senders {
         let pending = of_sink(engine.catalog().deliveries());
         let survivors = self.survivors();
         self.in_flight.lock().note_crash(process, pending, survivors);
+        self.unreplaced.lock().insert(engine.host.replicated.me, process);
+    }
+
+    /// Notes the events that have become pending between a crash and the takeover.
+    fn observe_takeovers(&self, survivor: &Engine) {
+        let unreplaced = self.unreplaced.lock().clone();
+        for (member, process) in unreplaced {
+            let pending = of_sink(survivor.catalog().deliveries());
+            self.in_flight.lock().note_pending(process, pending);
+            if !survivor.catalog().is_available(member) {
+                self.unreplaced.lock().remove(&member);
+            }
+        }
+    }
+
+    fn levels_known_in_isolation(&self, event: &EventKey) -> Vec<String> {
+        let processes = self.processes.lock().clone();
+        let isolated = processes.iter().filter_map(|engine| engine.upgrade()?.isolated_engine());
+        isolated.filter_map(|engine| known_level(&engine, event)).map(|level| level.to_string()).collect()
     }
 
     fn survivors(&self) -> Survivors {
@@ -147,6 +183,7 @@ impl Senders {
         let mut attempts = Vec::new();
         for (process, engine) in processes.iter().enumerate() {
             let Some(engine) = engine.upgrade() else { continue };
+            self.observe_takeovers(&engine);
             for (sender, held) in held_by_process(process, &engine) {
                 let now = Observation { at: Instant::now(), applied: applied(&engine) };
                 self.in_flight.lock().observe(sender, held.all(), now);
@@ -195,10 +232,33 @@ fn held_by(engine: &Engine) -> Held {
     Held { attempted, unrecorded }
 }
 
+/// The level of the last delivery that an engine knows of, if it is now sending `event` of the same alert.
+fn known_level(engine: &Engine, event: &EventKey) -> Option<Level> {
+    let is_event = |delivery: &Delivery| is_for_sink(delivery) && key_of(delivery) == *event;
+    let attempt = engine.deliverer.in_flight().into_iter().find(is_event)?;
+    let id = &attempt.event.state.id;
+
+    let unrecorded = engine.deliverer.unreported().into_iter();
+    let of_alert = unrecorded.filter(|other| is_for_sink(other) && other.event.state.id == *id);
+    if let Some(last) = of_alert.max_by_key(|other| other.id) {
+        return Some(last.event.state.level);
+    }
+
+    let catalog = engine.catalog();
+    let log = &catalog.alerting().log;
+    let key = log.key(&attempt.topic, SINK_HANDLER, &id.as_str().into())?;
+    Some(log.get(&key).sent.map_or(Level::Ok, |sent| sent.level))
+}
+
 fn of_sink(deliveries: impl IntoIterator<Item = Delivery>) -> Vec<EventKey> {
-    let key = |delivery: Delivery| {
-        let state = &delivery.event.state;
-        event_key(&state.id, state.time, state.level)
-    };
-    deliveries.into_iter().filter(|delivery| *delivery.handler.id == *SINK_HANDLER).map(key).collect()
+    deliveries.into_iter().filter(is_for_sink).map(|delivery| key_of(&delivery)).collect()
+}
+
+fn is_for_sink(delivery: &Delivery) -> bool {
+    *delivery.handler.id == *SINK_HANDLER
+}
+
+fn key_of(delivery: &Delivery) -> EventKey {
+    let state = &delivery.event.state;
+    event_key(&state.id, state.time, state.level)
 }

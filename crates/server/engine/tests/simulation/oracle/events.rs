@@ -175,6 +175,13 @@ impl Comparison<'_> {
             return;
         }
 
+        // Nor does an isolated member know the notifications of another one, or those that its copy has not recorded.
+        let was_sent = previous == OK || self.earlier.iter().any(|other| other.level() == previous);
+        if arrival.is_provisional() && was_sent && arrival.known_levels.iter().any(|known| known == previous)
+        {
+            return;
+        }
+
         // If the sender does not know what the receiver has, it presents the notification as a change from or to OK.
         let unknown = if arrival.level() == OK { CRITICAL } else { OK };
         let sources: Vec<&Arrival> = self
