@@ -3,6 +3,7 @@
 
 use super::{SECOND, Story};
 use crate::common::owner::Owner;
+use alerting::planner::Attempt;
 use alerting::view::PartialView;
 use catalog::Command;
 use model::Level::{Critical, Ok, Warning};
@@ -128,6 +129,21 @@ fn a_full_view_reminds_after_an_interruption_once_the_source_reports_or_two_minu
         }
         assert_eq!(story.until(170).got[1], reminder);
     }
+}
+
+#[test]
+fn a_full_view_retries_after_a_timeout_without_the_alerts_whose_points_it_lacks() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(40);
+    story.apply(Command::Isolate { member: "m".into(), now: story.now, limits: Default::default() });
+    story.level("b", Critical).now = 90 * SECOND;
+
+    story.owner.plan(&mut story.member, story.now);
+    let attempt = story.owner.deliveries(&story.member).pop().unwrap();
+    let timeout =
+        Attempt::Failed { attempts: 1, next_at: story.now, error: String::new(), may_have_arrived: true };
+    story.owner.planner.attempted(attempt.id, timeout, story.now);
+    assert_eq!(story.level("c", Critical).until(200).got, ["30 webhook0 +a", "100 webhook0 +b +c"]);
 }
 
 #[test]

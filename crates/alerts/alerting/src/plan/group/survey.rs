@@ -6,6 +6,7 @@ use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry};
 use crate::plan::Context;
 use crate::record::Origin;
 use crate::record::has_prometheus_alerts;
+use crate::rejoin::MemberMode;
 use crate::scripts::TaskState;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::EventKey;
@@ -222,7 +223,14 @@ fn notified_level(state: &Alerting, alert: &Alert, entry: &LogEntry, listed: Opt
     let Some(listed) = listed else { return Level::Ok };
 
     // A doubt about an older alert is left to the cluster. A doubt about this member's own attempt needs a retry.
-    let is_inherited = state.partial_view.as_ref().is_some_and(|view| alert.phase.since < view.began);
+    let is_inherited = match (&state.partial_view, state.mode()) {
+        (Some(view), _) => alert.phase.since < view.began,
+        // With a full view, that applies until its source reports, and only if a delivery has succeeded since it changed.
+        (None, MemberMode::Isolated { fork }) => {
+            entry.sent.is_some_and(|sent| !state.is_reported_after(fork.min(sent.index), alert))
+        }
+        (None, _) => false,
+    };
     let is_in_doubt = !listed.is_confirmed && entry.doubts > 0;
     let has_occurrence = !is_in_doubt && listed.alert.starts >= alert.starts();
     if has_occurrence || is_inherited { listed.alert.level } else { Level::Ok }
