@@ -104,10 +104,10 @@ impl Alerting {
             };
 
             let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-            let replaced = self.observations.insert(key, Observation { at, hold, is_interrupted: false });
-            if replaced.is_some_and(|replaced| replaced.is_interrupted) {
+            if self.is_interrupted(&topic, alert, at) {
                 self.holds.changed.insert(Hold::Unconfirmed);
             }
+            self.observations.insert(key, Observation { at, hold, is_interrupted: false });
         }
     }
 
@@ -126,10 +126,10 @@ impl Alerting {
         Some(self.interrupted_at?.saturating_add(UNCONTRADICTED_AFTER)).filter(|end| *end > now)
     }
 
-    /// Whether the recovery of an alert may be among the points that have bypassed this state.
+    /// Whether the recovery of an alert may be among the points that have bypassed this state. A restart loses most observations.
     pub(crate) fn is_interrupted(&self, topic: &str, alert: &Alert, now: Time) -> bool {
         self.end_of_interruption(now).is_some()
-            && self.observation(&topic.into(), alert).is_some_and(|observation| observation.is_interrupted)
+            && self.observation(&topic.into(), alert).is_none_or(|observation| observation.is_interrupted)
     }
 
     /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an

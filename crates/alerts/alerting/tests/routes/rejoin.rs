@@ -117,17 +117,21 @@ fn a_source_that_reports_rarely_pages_two_minutes_after_an_interruption() {
 
 #[test]
 fn a_full_view_reminds_after_an_interruption_once_the_source_reports_or_two_minutes_have_passed() {
-    for (reports, reminder) in [(true, "110 webhook0 +a"), (false, "160 webhook0 +a")] {
+    let cases = [(false, true, "110"), (false, false, "160"), (true, true, "110"), (true, false, "160")];
+    for (restarts, reports, reminded_at) in cases {
         let mut story = Story::routed(json!({"group_interval": "10s", "repeat_interval": "30s"}));
         story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
         assert_eq!(story.publish_by("first").until(40).got, ["30 webhook0 +a"]);
 
+        if restarts {
+            story.member.restart();
+        }
         story.member.catalog.alerting_mut().interrupt_observations(story.now);
         story.follow_changes().until(100);
         if reports {
             story.publish_by("first");
         }
-        assert_eq!(story.until(170).got[1], reminder);
+        assert_eq!(story.until(170).got[1], format!("{reminded_at} webhook0 +a"));
     }
 }
 
