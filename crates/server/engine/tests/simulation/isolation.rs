@@ -581,19 +581,20 @@ fn an_isolated_member_ignores_resent_points_but_not_a_clock_that_was_set_back() 
 }
 
 #[test]
-fn in_isolation_an_older_point_of_another_series_raises_an_alert_but_does_not_resolve_it() {
+fn an_isolated_member_ignores_a_resent_batch_of_several_series_but_not_a_series_that_lags() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         scene.kill_majority().await;
-        let client = scene.client(3);
-        let points = [("m,disk=a", WARNING, 1000), ("m,disk=b", OK, 980), ("m,disk=c", CRITICAL, 990)];
-        for (series, level, seconds) in points {
-            let line = point(series, "h", level, 1_700_000_000 + seconds);
-            write_lines(&client, series.to_owned(), line).await.unwrap();
+        let line =
+            |disk, level, seconds: u64| point(&format!("m,disk={disk}"), "h", level, 1_700_000_000 + seconds);
+        let batch =
+            [line("a", CRITICAL, 10), line("b", CRITICAL, 10), line("a", OK, 20), line("b", OK, 20)].concat();
+        for (number, lines) in [batch.clone(), batch, line("c", WARNING, 15)].into_iter().enumerate() {
+            write_lines(&scene.client(3), number.to_string(), lines).await.unwrap();
         }
 
-        scene.wait_for(&["h"], CRITICAL).await;
-        assert_eq!(scene.story.receivers.levels("script", "h"), [WARNING, CRITICAL]);
+        scene.wait_for(&["h"], WARNING).await;
+        assert_eq!(scene.story.receivers.levels("script", "h"), [CRITICAL, OK, WARNING]);
         scene.story.close().await;
     });
 }

@@ -12,7 +12,6 @@ use crate::state::{AnyStates, States, Trailer};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
-use std::num::NonZeroU16;
 
 /// Thresholds of flapping, for the weighted share of changes among the last events.
 #[derive(Clone, Copy, Debug)]
@@ -48,9 +47,6 @@ pub(super) struct Memory {
     /// The period in which this isolated member has last reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub confirmed_in: u32,
-    /// A hash of the series of the last event, if this isolated member has caused it.
-    #[serde(skip)]
-    pub event_series: Option<NonZeroU16>,
     /// For an imported alert. It is stored in [`TRAILER`].
     #[serde(skip)]
     pub warm_up: Option<Box<WarmUp>>,

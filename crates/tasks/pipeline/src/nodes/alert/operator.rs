@@ -5,6 +5,7 @@ mod events;
 mod expiry;
 mod latest;
 mod pending;
+mod resent;
 mod summarizing;
 mod tracing;
 mod warming;
@@ -61,6 +62,8 @@ pub(super) struct Operator {
     resolve_on_expiry: bool,
     below_stats: bool,
     isolation: Option<Arc<Isolation>>,
+    /// Empty unless the member is isolated.
+    seen_series: std::sync::Mutex<resent::SeenSeries>,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
     topics: Vec<Name>,
@@ -189,6 +192,7 @@ impl Operator {
             resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolation.is_none(),
             below_stats: cx.below_stats,
             isolation: cx.server.isolation.clone(),
+            seen_series: Default::default(),
             state_changes_only: alert.state_changes_only.or(global_state_changes_only),
             topics: topics.anonymous.into_iter().chain(topics.named).map(Name::from).collect(),
             category: alert.category.as_str().into(),
@@ -392,10 +396,6 @@ impl Operator {
 
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
-        if level < current && self.may_be_resent(cx, states, run, row) {
-            return false;
-        }
-
         let memory = states.peek(group);
         if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
@@ -409,8 +409,6 @@ impl Operator {
 
         let point = Observation { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
         let Some(transition) = self.observe(cx, states, group, level, point) else { return false };
-        self.note_event_series(cx, states, run, row);
-
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
         let event_data = EventData { group, name: rows.name(row), tags, fields, data };
