@@ -14,6 +14,9 @@ const SECOND: Time = 1_000_000_000;
 /// An observation is current for so long. After that, the alert's recovery may have gone to another member.
 const CURRENT_FOR: Time = 10 * SECOND;
 
+/// An observation from so shortly before a routed group's flush counts as one at the flush.
+const FLUSH_TOLERANCE: Time = SECOND;
+
 /// An observation that no other has followed for so long comes from a source that reports rarely, and counts again.
 const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
 
@@ -170,6 +173,23 @@ impl Alerting {
             && !view.counts(&alert.source.task, &alert.source.node)
             && self.is_observed(scope, topic, alert, now);
         (!may_send).then_some(Hold::Unconfirmed)
+    }
+
+    /// Whether an alert that [`Self::view_hold`] lets pass has its current observation from before a routed group's flush.
+    /// The majority may have reported its recovery since then, so the flush waits for the next one.
+    pub(crate) fn is_observed_only_before(
+        &self,
+        flush: Time,
+        topic: &Name,
+        alert: &Alert,
+        now: Time,
+    ) -> bool {
+        if self.partial_view.is_none() || alert.source.is_built_in() {
+            return false;
+        }
+
+        let earliest = flush.saturating_sub(FLUSH_TOLERANCE);
+        self.observation(topic, alert).is_some_and(|last| last.at < earliest && is_current(last.at, now))
     }
 
     fn is_observed(&self, scope: HoldScope, topic: &Name, alert: &Alert, now: Time) -> bool {

@@ -11,8 +11,8 @@ pub(crate) use schedule::{flush_schedule, next_flush};
 pub(crate) use survey::{has_later_event, is_acknowledged};
 
 use super::{Context, Plan, Reason};
-use crate::Alerting;
 use crate::log::GroupKey;
+use crate::{Alerting, Hold};
 use model::Name;
 use routing::Integration;
 use survey::Survey;
@@ -37,9 +37,12 @@ pub(super) fn plan(
         return Plan { holds, awaited, ..Plan::nothing(reason) };
     };
 
-    if reason == Reason::Resolved
-        && let Some(hold) = survey.recoveries().hold(integration)
-    {
+    let hold = match reason {
+        Reason::Firing => survey.awaits_observation(due).then_some(Hold::Unconfirmed),
+        Reason::Resolved => survey.recoveries().hold(integration),
+        _ => None,
+    };
+    if let Some(hold) = hold {
         holds.push(hold);
         return Plan { holds, awaited, ..Plan::nothing(Reason::Held) };
     }

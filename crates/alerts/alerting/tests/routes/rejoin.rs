@@ -97,6 +97,14 @@ fn an_event_that_a_merge_contradicts_is_corrected_although_its_sender_is_replace
 }
 
 #[test]
+fn a_partial_view_flushes_a_group_only_with_a_report_from_the_flush_or_later() {
+    let mut story = Story::with_partial_view();
+    story.observe("first").until(20).observe("first");
+    assert_eq!(story.until(40).got, [""; 0]);
+    assert_eq!(story.observe("first").until(50).got, ["50 webhook0 +a"]);
+}
+
+#[test]
 fn a_partial_view_needs_another_report_after_an_interruption() {
     let mut story = Story::with_partial_view();
     story.observe("first").until(20).observe("first");
@@ -153,8 +161,8 @@ fn a_full_view_retries_after_a_timeout_without_the_alerts_whose_points_it_lacks(
 #[test]
 fn a_report_does_not_confirm_the_alert_of_another_task_with_the_same_id() {
     let mut story = Story::with_partial_view();
-    story.observe("first").observe("second").until(20).observe("second");
-    assert_eq!(story.until(30).got, ["30 webhook0 +a"]);
+    story.observe("first").observe("second").until(30).observe("second");
+    assert_eq!(story.until(40).got, ["40 webhook0 +a"]);
 }
 
 #[test]

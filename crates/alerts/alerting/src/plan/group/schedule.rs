@@ -45,6 +45,15 @@ impl Survey<'_> {
         candidates.into_iter().min_by_key(|(due, _)| now.max(*due))
     }
 
+    /// Whether a flush that is due waits for a partial view to observe one of its new alerts again.
+    pub fn awaits_observation(&self, flush: Time) -> bool {
+        let now = self.context.now;
+        let is_outdated = |current: &CurrentAlert<'_>| {
+            self.state.is_observed_only_before(flush, &current.key.topic, current.alert, now)
+        };
+        flush <= now && self.current.values().filter(|current| current.hold.is_none()).all(is_outdated)
+    }
+
     /// When the open incident had its last notification.
     fn notified_at(&self) -> Option<Time> {
         self.context.notified_at(self.entry).filter(|_| !self.entry.listed().is_empty())
