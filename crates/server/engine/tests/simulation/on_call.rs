@@ -38,6 +38,9 @@ fn they_hold_alerts_through_a_restart_and_the_rejoin() {
         scene.kill(3).await;
         scene.start(3).await;
         scene.write(3, &["old", "silenced", "new"], CRITICAL).await;
+
+        // After a restart, the timers of an alert without a new point wait for so long.
+        sleep(Duration::from_secs(120)).await;
         scene.story.receivers.wait_for("later", "unattended", CRITICAL).await;
         scene.rejoin().await;
         sleep(DELAY).await;
