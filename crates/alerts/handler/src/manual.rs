@@ -3,7 +3,9 @@
 use crate::{HandlerKind, KINDS};
 use std::fmt::Write;
 
-const HEAD: &str = "# Handler reference
+const HEAD: &str = "<!-- Generated from crates/alerts/handler. Do not edit. -->
+
+# Handler reference
 
 A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](../manual/notify/topic-handlers.md). Options
 that are left empty default to the configuration. [Delivery](../manual/notify/delivery.md) explains retries and what happens when a receiver is down.
