@@ -135,7 +135,7 @@ fn a_group_without_an_interval_has_that_of_its_store() {
     setup.server = setup.site.start();
     assert!(warns(&setup));
 
-    setup.apply(&rules.replace("is at", "has reached"), &[]);
+    setup.apply(&rules, &[]);
     assert_eq!(interval(&setup), 1.0);
     assert!(!warns(&setup));
 

@@ -64,6 +64,7 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
     let template = text("template-id");
     let error = text("error");
     let urgency = text("default-urgency");
+    let is_outdated = shown.get("outdated") == Some(&json!(true));
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
 
     if tick::parse(&script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
@@ -94,7 +95,12 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
         shown = with_urgency(config, &urgency);
     }
 
-    let found = Definition::new(kind, id.to_owned(), String::new(), shown);
+    let mut found = Definition::new(kind, id.to_owned(), String::new(), shown);
+    if is_outdated {
+        // The text then differs from that of the unchanged file, so `apply` stores it again.
+        found.text.insert_str(0, "# Groups without an interval run at an earlier evaluation-interval.\n");
+    }
+
     let path = match kind {
         Kind::Template => format!("templates/{id}.tick"),
         Kind::Task if found.script().is_some() => format!("tasks/{id}.tick"),

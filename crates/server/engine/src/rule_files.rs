@@ -52,6 +52,11 @@ impl Engine {
         RuleFile::of_tasks(self.groups_of_file(name).into_iter().map(|(_, group)| group).collect())
     }
 
+    /// Whether storing a file again would change the interval of one of its groups.
+    pub fn has_outdated_interval(&self, name: &str) -> bool {
+        self.groups_of_file(name).iter().any(|(_, group)| self.outdated_interval(group).is_some())
+    }
+
     fn groups_of_file(&self, name: &str) -> Vec<(Name, GroupTask)> {
         let mut groups = self.stored_groups_with_prefix(&GroupTask::id_prefix(name));
         groups.retain(|(_, group)| group.file == name);
@@ -165,7 +170,7 @@ impl Engine {
         let inherited = duration::format(group.store_interval?.0);
         let configured = duration::format(self.stores().find(&group.store).ok()?.evaluation_interval);
         (inherited != configured).then(|| {
-            format!("it runs every {inherited}, although evaluation-interval is {configured}: apply its file with any change to a rule")
+            format!("it runs every {inherited}, although evaluation-interval is {configured}: apply its file again")
         })
     }
 

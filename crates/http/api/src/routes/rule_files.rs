@@ -5,9 +5,19 @@ use crate::reply::Reply;
 use api_types::{NewRuleFile, RuleFileSummary, RuleFiles};
 use http::StatusCode;
 use prometheus_rules::RuleFile;
+use serde::Serialize;
 use std::collections::BTreeMap;
 
 const PREFIX: &str = "/kapacitor/v1/rules/";
+
+#[derive(Serialize)]
+struct StoredRuleFile {
+    #[serde(flatten)]
+    file: RuleFile,
+    /// A group still has an earlier `evaluation-interval` of its store.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    outdated: bool,
+}
 
 /// GET /rules
 pub async fn list(call: Call) -> Reply {
@@ -27,8 +37,14 @@ pub async fn list(call: Call) -> Reply {
 /// GET /rules/NAME
 pub async fn show(call: Call) -> Reply {
     let name = call.rest(PREFIX);
-    match call.server.cpu.acquire().await.run(|| call.server.engine.rule_file(name)) {
-        Some(file) => Reply::object(file),
+    let engine = &call.server.engine;
+    let find = || {
+        let file = engine.rule_file(name)?;
+        Some(StoredRuleFile { file, outdated: engine.has_outdated_interval(name) })
+    };
+
+    match call.server.cpu.acquire().await.run(find) {
+        Some(stored) => Reply::object(stored),
         None => Reply::error(StatusCode::NOT_FOUND, &format!("unknown rule file: {}", tick::quote(name))),
     }
 }
