@@ -33,6 +33,8 @@ pub struct Definition {
     shown: Option<Box<Value>>,
     /// Why a task does not run.
     pub failure: String,
+    /// The server would run it differently if it were stored again.
+    pub is_outdated: bool,
 }
 
 impl Definition {
@@ -98,7 +100,16 @@ impl Definition {
                 || ![json!(null), json!(""), json!([]), json!({})].contains(value)
         });
         let shown = (kind == Kind::Handler).then(|| Box::new(request.clone().into()));
-        Definition { kind, id, path, text: text(kind, &request), request, shown, failure: String::new() }
+        Definition {
+            kind,
+            id,
+            path,
+            text: text(kind, &request),
+            request,
+            shown,
+            failure: String::new(),
+            is_outdated: false,
+        }
     }
 
     /// Its text for a terminal or the log of a build.

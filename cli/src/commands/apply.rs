@@ -262,7 +262,8 @@ fn compare(
             }
         } else if let Some(old) = &old {
             let has_secrets = new.hide_secrets(old);
-            if old.text == new.text && !(has_secrets && has_other_secrets(session, &new)?) {
+            let is_current = old.text == new.text && !old.is_outdated;
+            if is_current && !(has_secrets && has_other_secrets(session, &new)?) {
                 if !old.failure.is_empty() {
                     writeln!(
                         session.err,

@@ -95,12 +95,7 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
         shown = with_urgency(config, &urgency);
     }
 
-    let mut found = Definition::new(kind, id.to_owned(), String::new(), shown);
-    if is_outdated {
-        // The text then differs from that of the unchanged file, so `apply` stores it again.
-        found.text.insert_str(0, "# Groups without an interval run at an earlier evaluation-interval.\n");
-    }
-
+    let found = Definition::new(kind, id.to_owned(), String::new(), shown);
     let path = match kind {
         Kind::Template => format!("templates/{id}.tick"),
         Kind::Task if found.script().is_some() => format!("tasks/{id}.tick"),
@@ -112,7 +107,7 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
         Kind::Silence => format!("silences/{id}.yaml"),
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
-    Definition { path, failure: if is_stopped { error } else { String::new() }, ..found }
+    Definition { path, failure: if is_stopped { error } else { String::new() }, is_outdated, ..found }
 }
 
 /// States the default urgency, so that the tree means the same on any server. Older servers do not report it.

@@ -72,10 +72,12 @@ impl Change {
             Change::Delete(old) => ((server_path(old), old.shown_text()), nothing()),
         };
 
-        let difference = if old == new {
-            format!("Secrets in {old_path} and {new_path} differ")
-        } else {
+        let difference = if old != new {
             TextDiff::from_lines(&old, &new).unified_diff().header(&old_path, &new_path).to_string()
+        } else if matches!(self, Change::Update(old, _) if old.is_outdated) {
+            format!("{old_path} runs at an earlier evaluation-interval")
+        } else {
+            format!("Secrets in {old_path} and {new_path} differ")
         };
 
         let color = |line: &str| match line.as_bytes().first() {

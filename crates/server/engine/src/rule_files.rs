@@ -48,13 +48,11 @@ impl Engine {
         self.stored_groups_with_prefix("")
     }
 
-    pub fn rule_file(&self, name: &str) -> Option<RuleFile> {
-        RuleFile::of_tasks(self.groups_of_file(name).into_iter().map(|(_, group)| group).collect())
-    }
-
-    /// Whether storing a file again would change the interval of one of its groups.
-    pub fn has_outdated_interval(&self, name: &str) -> bool {
-        self.groups_of_file(name).iter().any(|(_, group)| self.outdated_interval(group).is_some())
+    /// A file, and whether storing it again would change the interval of one of its groups.
+    pub fn rule_file(&self, name: &str) -> Option<(RuleFile, bool)> {
+        let groups: Vec<_> = self.groups_of_file(name).into_iter().map(|(_, group)| group).collect();
+        let is_outdated = groups.iter().any(|group| self.outdated_interval(group).is_some());
+        Some((RuleFile::of_tasks(groups)?, is_outdated))
     }
 
     fn groups_of_file(&self, name: &str) -> Vec<(Name, GroupTask)> {

@@ -37,14 +37,8 @@ pub async fn list(call: Call) -> Reply {
 /// GET /rules/NAME
 pub async fn show(call: Call) -> Reply {
     let name = call.rest(PREFIX);
-    let engine = &call.server.engine;
-    let find = || {
-        let file = engine.rule_file(name)?;
-        Some(StoredRuleFile { file, outdated: engine.has_outdated_interval(name) })
-    };
-
-    match call.server.cpu.acquire().await.run(find) {
-        Some(stored) => Reply::object(stored),
+    match call.server.cpu.acquire().await.run(|| call.server.engine.rule_file(name)) {
+        Some((file, outdated)) => Reply::object(StoredRuleFile { file, outdated }),
         None => Reply::error(StatusCode::NOT_FOUND, &format!("unknown rule file: {}", tick::quote(name))),
     }
 }
