@@ -121,10 +121,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     let path = parts.uri.path();
     let credentials = match credentials::of(parts) {
         Ok(credentials) => credentials,
-        Err(_)
-            if matches!(path, "/health" | "/ready" | "/-/healthy" | "/-/ready")
-                || is_open_profile(server, path) =>
-        {
+        Err(_) if is_health_path(path) || is_open_profile(server, path) => {
             return Ok(None);
         }
         Err(error) => return Err(AuthError::Unauthenticated(error)),
@@ -178,6 +175,10 @@ fn database(parts: &Parts) -> String {
         "/api/v3/write_lp" => without_policy("db"),
         _ => value("db").into_owned(),
     }
+}
+
+pub(crate) fn is_health_path(path: &str) -> bool {
+    matches!(path, "/health" | "/ready" | "/-/healthy" | "/-/ready")
 }
 
 fn is_open_profile(server: &Server, path: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use crate::access::{Access, is_health_check};
 use crate::body;
+use crate::guard;
 use crate::origin;
 use crate::pages;
 use crate::path;
@@ -94,7 +95,8 @@ pub async fn handle(
     }
 
     // A proxy also checks the members that it does not use.
-    let is_check = matches!(request.uri().path(), "/ready" | "/health" | "/ping" | "/kapacitor/v1/ping");
+    let path = request.uri().path();
+    let is_check = guard::is_health_path(path) || matches!(path, "/ping" | "/kapacitor/v1/ping");
     if !is_check && origin::has_proxy_header(request.headers()) {
         server.engine.note_proxied_request();
     }
