@@ -1,4 +1,5 @@
-//! Notifies the leaders of all shards of a backfill. Deadmen do not count its old points, so they must not judge its time.
+//! Notifies the leaders of all shards of a backfill. Deadmen do not count its old points, so they must not judge its time
+//! unless a majority has kept running meanwhile.
 
 use crate::calls::{Call, Envelope};
 use crate::host::Host;

@@ -84,7 +84,7 @@ impl Member {
         self.is_stalled(self.me()) || self.catalog().stalled().contains(&self.me())
     }
 
-    async fn update_stalled(self: &Arc<Self>) -> Result<(), Failure> {
+    async fn update_stalled(&self) -> Result<(), Failure> {
         let listed = self.catalog().stalled().clone();
         let voters = self.control.status().voters;
         let stalled = listable(self.stalled(), &listed, &voters, |id| self.is_working(id));

@@ -52,13 +52,13 @@ pub async fn place(member: Arc<Member>) {
 }
 
 impl Member {
-    async fn reconcile(self: &Arc<Self>, status: &Status, since: Instant) -> Result<(), Failure> {
+    async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), Failure> {
         self.update_statuses(since).await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
 
-    async fn update_statuses(self: &Arc<Self>, since: Instant) -> Result<(), Failure> {
+    async fn update_statuses(&self, since: Instant) -> Result<(), Failure> {
         let seen = self.network.seen();
         let mut changes = Vec::new();
         for member in self.catalog().members() {

@@ -45,7 +45,7 @@ impl Survey<'_> {
         candidates.into_iter().min_by_key(|(due, _)| now.max(*due))
     }
 
-    /// Whether a flush that is due waits for a partial view to observe one of its new alerts again.
+    /// Whether a flush that is due waits for a partial view to observe one of its unheld alerts again.
     pub fn awaits_observation(&self, flush: Time) -> bool {
         let now = self.context.now;
         let is_outdated = |current: &CurrentAlert<'_>| {

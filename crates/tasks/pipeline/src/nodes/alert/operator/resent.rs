@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 /// A point that is further behind its alert is no retry. Its source's clock may have been set back.
 const RETRY_AGE_MAX: Time = 300_000_000_000;
 
-/// The latest timestamp of each series that an alert node has recently evaluated. It is not stored: the points of
-/// unacknowledged writes follow the last checkpoint, and are evaluated again.
+/// The latest timestamp of each series that an alert node has recently evaluated. It is not stored, so a restarted
+/// member knows only the points since its last checkpoint.
 #[derive(Default)]
 pub(super) struct SeenSeries {
     latest: BTreeMap<u64, Seen>,
