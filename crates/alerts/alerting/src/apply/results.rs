@@ -188,6 +188,16 @@ impl Alerting {
             isolated: false,
             history: content.history,
         };
+
+        // A report that a partition has delayed must not set back the timers of flushes and reminders.
+        if self.has_version_5
+            && self.is_stale(key, content)
+            && let Some(later) = last.filter(|last| last.at > at)
+        {
+            sent.at = later.at;
+            sent.member = later.member;
+        }
+
         let conflicts = content.listing.is_some() || last.is_some_and(|last| last.level != level);
         if conflicts && self.is_stale(key, content) {
             sent.history = digest(self.log.get(key).history(), content.history);

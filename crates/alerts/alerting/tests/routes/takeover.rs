@@ -189,3 +189,20 @@ fn a_correction_has_a_key_of_its_own_although_the_alert_has_a_later_event() {
     story.owner.plan(&mut story.member, 100 * SECOND);
     assert_ne!(story.owner.deliveries(&story.member).remove(0).variant, 0);
 }
+
+#[test]
+fn a_report_that_a_partition_has_delayed_is_corrected_at_the_next_flush() {
+    let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
+    story.level("a", Critical).level("b", Critical).now = 30 * SECOND;
+
+    let mut cut_off = std::mem::replace(&mut story.owner, Owner::new(2));
+    cut_off.plan(&mut story.member, story.now);
+    let id = cut_off.deliveries(&story.member).remove(0).id;
+    cut_off.delivered(&mut story.member, id, story.now);
+
+    story.until(50).level("a", Ok).until(110);
+    let results = cut_off.planner.results().to_vec();
+    story.apply(Command::RecordPlans { member: 0, results, now: story.now, limits: Default::default() });
+
+    assert_eq!(story.until(300).got, ["40 webhook0 +a +b", "100 webhook0 -a +b", "160 webhook0 -a +b"]);
+}
