@@ -18,7 +18,7 @@ const CURRENT_FOR: Time = 10 * SECOND;
 const FLUSH_TOLERANCE: Time = SECOND;
 
 /// An observation that no other has followed for so long comes from a source that reports rarely, and counts again.
-const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
+pub const UNCONTRADICTED_AFTER: Time = 120 * SECOND;
 
 /// Writers send their backlog when an isolation begins. No event of it is dropped for so long, because a full view sends all.
 const DECISION_TIME: Time = 5 * SECOND;

@@ -3,6 +3,7 @@
 use super::freshness::{DELAY, fire, pages, with_timers};
 use super::stage::Scene;
 use alerting::record::SelectedAlert;
+use alerting::view::UNCONTRADICTED_AFTER;
 use catalog::{Permission, User};
 use model::Level;
 use std::time::Duration;
@@ -40,7 +41,7 @@ fn they_hold_alerts_through_a_restart_and_the_rejoin() {
         scene.write(3, &["old", "silenced", "new"], CRITICAL).await;
 
         // After a restart, the timers of an alert without a new point wait for so long.
-        sleep(Duration::from_secs(120)).await;
+        sleep(Duration::from_nanos(UNCONTRADICTED_AFTER as u64)).await;
         scene.story.receivers.wait_for("later", "unattended", CRITICAL).await;
         scene.rejoin().await;
         sleep(DELAY).await;

@@ -88,6 +88,17 @@ impl Scene {
         owner.await.flatten().expect("an owner")
     }
 
+    /// The owner of the receiver of the routing tree.
+    pub async fn owner_of_routed(&self) -> u64 {
+        let owner = self.on(1, async |engine| {
+            let catalog = engine.catalog();
+            let mut receivers = catalog.alerting().log.receivers().values();
+            let routed = receivers.find(|receiver| receiver.kind().is_routed())?;
+            catalog.owner(catalog::Duty::Topic(&routed.topic))
+        });
+        owner.await.expect("an owner")
+    }
+
     pub async fn write_to(&self, member: u64, measurement: &str, hosts: &[&str], level: &str) {
         let client = self.client(member);
         let seconds = self.seconds.fetch_add(1, Relaxed) + 1;

@@ -65,8 +65,8 @@ impl Member {
     /// Retries an idempotent change until it is applied.
     pub async fn propose_until_applied(&self, command: &Command) -> Result<AppliedCommand, Failure> {
         loop {
-            if command.publishes_events() {
-                // The notifications that this member sent while isolated must be merged first.
+            if command.publishes_events() || matches!(command, Command::RecordPlans { .. }) {
+                // These can cause notifications, so those that this member sent while isolated must be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
 
