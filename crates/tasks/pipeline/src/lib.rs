@@ -38,6 +38,7 @@ pub mod partition;
 mod pending_points;
 mod per_series;
 mod pieces;
+mod pool;
 pub mod reach;
 pub mod reasons;
 pub mod recent;

@@ -1,7 +1,9 @@
 //! Evaluates lambdas over rows for nodes, with the state of each row's group.
 
+use crate::canonical::canonical;
 use crate::memory::Allowance;
 use crate::node::Cx;
+use crate::pool::Pool;
 use crate::reasons::NodeError;
 use crate::state::{GroupState, States};
 use lambda::{Errors, Input, Lambda, State};
@@ -10,7 +12,12 @@ use std::sync::Arc;
 
 /// Compiles a lambda of a script. An error begins with `what`, as in Kapacitor.
 pub fn compile_lambda(expr: &tick::ast::Expr, what: &str) -> Result<Arc<Lambda>, String> {
-    Lambda::compile(expr, lambda::FunctionSet::Task).map(Arc::new).map_err(|error| format!("{what}: {error}"))
+    static POOL: Pool<Lambda> = Pool::new();
+
+    // A lambda keeps its formatted source for messages.
+    let source = (canonical(expr), tick::format_expr(expr));
+    let compile = || Lambda::compile(expr, lambda::FunctionSet::Task).map(Arc::new);
+    POOL.share(source, compile).map_err(|error| format!("{what}: {error}"))
 }
 
 /// A lambda with a boolean result.

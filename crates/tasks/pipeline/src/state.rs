@@ -16,6 +16,9 @@ pub const CHUNK: usize = 64;
 /// States that take more bytes on disk are not copied to be measured.
 const COPIED_MAX: usize = 1 << 20;
 
+/// With more groups, a few points would need only a small part of what is prefetched.
+const PREFETCHED_GROUPS_MAX: usize = 8;
+
 /// The state of one group. `Default` is the state of a new group.
 pub trait GroupState: Default + Send + Serialize + DeserializeOwned + 'static {}
 impl<T: Default + Send + Serialize + DeserializeOwned + 'static> GroupState for T {}
@@ -268,11 +271,23 @@ pub trait AnyStates: Any + Send {
 
     fn due(&self) -> Time;
 
+    /// Asks the processor for what the node reads first.
+    fn prefetch(&self);
+
     /// Cancels the next tick, also in the next save.
     fn cancel_tick(&mut self);
 }
 
 impl<S: GroupState> AnyStates for States<S> {
+    fn prefetch(&self) {
+        model::prefetch(&*self.bindings);
+
+        if self.values.len() <= PREFETCHED_GROUPS_MAX {
+            model::prefetch(&*self.values);
+            model::prefetch(&*self.touched);
+        }
+    }
+
     fn save(&mut self, put: &mut dyn FnMut(u32, Vec<u8>)) {
         if self.due_saved != Some(self.due) {
             self.due_saved = Some(self.due);

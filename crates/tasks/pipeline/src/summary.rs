@@ -147,6 +147,13 @@ impl Summary {
         }
     }
 
+    pub(crate) fn prefetch(&self) {
+        match self {
+            Summary::Output(records) => records.states.prefetch(),
+            Summary::Alert(records) => records.states.prefetch(),
+        }
+    }
+
     pub(crate) fn note_output(&mut self, message: &Message, now: Time) {
         let Summary::Output(records) = self else { return };
         match message {

@@ -10,8 +10,13 @@ use model::prefetch;
 const READERS_MIN: usize = 128;
 
 /// Each stage follows the pointers that the one below it has loaded, so it is for an earlier task.
-const STAGES: [fn(&RunningTask); 4] =
-    [prefetch_nodes, prefetch_lists, |running| prefetch(&*running.task), prefetch::<RunningTask>];
+const STAGES: [fn(&RunningTask); 5] = [
+    prefetch_groups,
+    prefetch_nodes,
+    prefetch_lists,
+    |running| prefetch(&*running.task),
+    prefetch::<RunningTask>,
+];
 
 impl Tasks {
     /// Call this before each task runs. `next` is the position of the first reader after those of that task.
@@ -62,5 +67,18 @@ fn prefetch_nodes(running: &RunningTask) {
     }
     for summary in running.summaries.iter().flatten() {
         prefetch(&**summary);
+    }
+}
+
+fn prefetch_groups(running: &RunningTask) {
+    for operator in running.task.operators.iter().flatten() {
+        prefetch(&*operator.stats.groups);
+    }
+
+    for states in running.states.iter().flatten() {
+        states.prefetch();
+    }
+    for summary in running.summaries.iter().flatten() {
+        summary.prefetch();
     }
 }

@@ -103,6 +103,8 @@ pub(crate) struct Tasks {
     shard: u32,
     slots: Slab<RunningTask>,
     by_id: BTreeMap<Name, usize>,
+    /// By slot: numbers in the order of the ids, which are cheaper to compare. Empty after a task was added.
+    ranks: Vec<u32>,
     /// The tasks with nodes that want ticks.
     timed: BTreeMap<Name, usize>,
     failed: BTreeMap<Name, usize>,
@@ -119,6 +121,7 @@ impl Tasks {
             shard,
             slots: Slab::new(),
             by_id,
+            ranks: Vec::new(),
             timed,
             failed,
             heavy: 0,
@@ -131,6 +134,7 @@ impl Tasks {
         let slot = self.slots.vacant_key();
         let task = &running.task.clone();
         self.by_id.insert(task.id.clone(), slot);
+        self.ranks.clear();
         if !running.timed.is_empty() {
             self.timed.insert(task.id.clone(), slot);
             running.allocate();
@@ -165,8 +169,19 @@ impl Tasks {
     /// The readers of the runs of an entry, sorted by task id, source and run.
     pub fn readers(&mut self, runs: &[IncomingRun], series: &SeriesTable, now: Time) -> Vec<Reader> {
         let mut wanted = self.index.find(runs, series, now);
-        wanted.sort_by_key(|reader| (&self.slots[reader.slot].task.id, reader.source, reader.run));
+        if self.ranks.is_empty() {
+            self.rank();
+        }
+
+        wanted.sort_by_key(|reader| (self.ranks[reader.slot], reader.source, reader.run));
         wanted
+    }
+
+    fn rank(&mut self) {
+        self.ranks.resize(self.slots.capacity(), 0);
+        for (rank, &slot) in (0..).zip(self.by_id.values()) {
+            self.ranks[slot] = rank;
+        }
     }
 
     pub fn forget_series(&mut self) {

@@ -180,6 +180,34 @@ fn a_point_runs_only_the_task_that_it_matches_however_many_there_are() {
 }
 
 #[test]
+fn tasks_run_in_the_order_of_their_ids_whenever_they_were_started() {
+    const SCRIPT: &str = "stream|from().measurement('m')|alert().topic('t').crit(lambda: TRUE)";
+
+    let chance = Chance::new(1);
+    let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
+    let mut new_series = vec![Series { origin: origin("m"), tags: TagSet::empty() }];
+    let mut running = std::collections::BTreeSet::new();
+
+    for clock in 1..100 {
+        let id = format!("t{}", chance.below(12));
+        if running.remove(&id) {
+            shard.stop(&id);
+        } else {
+            start(&mut shard, &named_task(&id, SCRIPT, 1));
+            running.insert(id);
+        }
+
+        let runs = vec![run_of("m", vec![0], clock, 0)];
+        let entry = Entry { clock, new_series: std::mem::take(&mut new_series), runs, ..Entry::default() };
+        let mut effects = Effects::default();
+        shard.apply(clock as u64, entry, &mut effects);
+
+        let order: Vec<&str> = effects.events.iter().map(|event| &*event.task).collect();
+        assert_eq!(order, Vec::from_iter(&running));
+    }
+}
+
+#[test]
 fn points_that_the_index_skips_show_that_a_filter_works() {
     let verdict = |filter: &str, services: &[&str]| {
         let task = task(&format!("stream|from().where(lambda: {filter})"));

@@ -19,7 +19,7 @@ use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
 use super::suppressed::{Observation, Search, SuppressedPoint};
-use super::templates::{SharedTemplates, Subject};
+use super::templates::{Subject, Templates};
 use super::timeline::{GAP_MAX, series_key};
 use super::warm_up::WarmUp;
 use super::watched::WatchedValue;
@@ -55,7 +55,7 @@ pub(super) struct Operator {
     gaps: Option<Arc<GapLog>>,
     lookback: Lookback,
     flapping: Option<Flapping>,
-    templates: Arc<SharedTemplates>,
+    templates: Arc<Templates>,
     marks: Marks,
     all: bool,
     no_recoveries: bool,
@@ -170,7 +170,7 @@ impl<'a> FeedContext<'a> {
 
 impl Operator {
     pub fn new(alert: &Alert, cx: &Build<'_>) -> Result<Operator, String> {
-        let templates = SharedTemplates::of(alert, cx.server)?;
+        let templates = Templates::of(alert, cx.server)?;
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
 
         let topics = alert.topics(cx);

@@ -2,13 +2,13 @@
 //! and `detailsInfo`, each of which contains the one before.
 
 mod details;
-mod shared;
 
-pub(crate) use shared::SharedTemplates;
-
+use super::Alert;
 use crate::node::Server;
+use crate::pool::Pool;
 use crate::tag_map::TagMap;
 use model::{Event, Level, Name, TagSet, Time};
+use std::sync::Arc;
 use template::{Element, JsonOutcome, Map, Object, Slot, Template, TimeZone, Value};
 
 pub(crate) struct Templates {
@@ -50,6 +50,19 @@ pub(crate) struct EventValues<'a> {
 }
 
 impl Templates {
+    /// The templates of an alert node, which are much of its memory. The rules of all Prometheus groups share the same ones.
+    pub fn of(alert: &Alert, server: &Server) -> Result<Arc<Templates>, String> {
+        static POOL: Pool<Templates> = Pool::new();
+
+        let Alert { id, message, details, annotations, .. } = alert;
+        let server_info = (&server.hostname, &server.cluster_id, &server.server_id);
+        POOL.share((id, message, details, annotations, server_info), || {
+            let mut templates = Templates::parse(id, message, details, server)?;
+            annotations.iter().try_for_each(|(name, source)| templates.add_annotation(name, source))?;
+            Ok(Arc::new(templates))
+        })
+    }
+
     /// Parses the templates. Errors have Go's text.
     pub fn parse(id: &str, message: &str, details: &str, server: &Server) -> Result<Templates, String> {
         let wrong = |error: template::Error| error.to_string();
