@@ -119,7 +119,7 @@ pub struct Member {
     /// False while writes must wait for another member's backfill.
     backfill_done: watch::Sender<bool>,
     write_target: watch::Sender<WriteTarget>,
-    /// While set, this member leads no shard and publishes no events.
+    /// While set, this member leads no shard, publishes no events and reports no results of plans.
     isolated: watch::Sender<bool>,
     /// The reason why the member must shut down.
     ended: watch::Sender<Option<String>>,

@@ -128,6 +128,11 @@ impl Alerting {
                     continue;
                 }
                 _ if !has_receiver => continue,
+                Outcome::Delivered(content)
+                | Outcome::Uncertain(content)
+                | Outcome::Skipped(content)
+                | Outcome::Dropped(content, ..)
+                    if self.is_merged_already(key, content, member, *at) => {}
                 Outcome::Delivered(content) if self.trial.has_withheld(content.revision) => {}
                 Outcome::Delivered(content) => self.record_delivery(key, content, member, *at),
                 Outcome::Uncertain(content) if self.is_stale(key, content) && content.listing.is_none() => {}
@@ -162,6 +167,12 @@ impl Alerting {
             self.tidy(key);
         }
         published
+    }
+
+    /// Whether a merge since the plan has brought the member's own log, which includes its result of the time `at`.
+    fn is_merged_already(&self, key: &GroupKey, content: &Content, member: u64, at: Time) -> bool {
+        let includes = |sent: LastDelivery| sent.isolated && sent.member == member && sent.at >= at;
+        self.has_version_5 && self.is_stale(key, content) && self.log.get(key).sent.is_some_and(includes)
     }
 
     /// Whether another delivery was recorded after the plan. Either may have arrived last.

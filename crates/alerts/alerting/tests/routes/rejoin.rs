@@ -202,3 +202,26 @@ fn a_new_owner_resolves_an_unrecorded_alert_that_the_merged_member_never_saw() {
     cluster.level("b", Ok).merge(&isolated, fork).level("a", Critical).until(50).end_rejoin();
     assert_eq!(cluster.until(300).got, ["90 webhook0 +a -b"]);
 }
+
+#[test]
+fn a_report_from_before_the_isolation_repeats_nothing_after_the_merge() {
+    let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(json!({ "repeat_interval": "4h" })));
+    isolated.level("a", Critical).now = 30 * SECOND;
+    let fork = cluster.level("a", Critical).member.index;
+
+    let mut cut_off = Owner::new(2);
+    cut_off.plan(&mut isolated.member, isolated.now);
+    let id = cut_off.deliveries(&isolated.member).remove(0).id;
+    cut_off.delivered(&mut isolated.member, id, isolated.now);
+    let results = cut_off.planner.results().to_vec();
+    let report =
+        |now| Command::RecordPlans { member: 2, results: results.clone(), now, limits: Default::default() };
+
+    isolated.owner = Owner::new(2);
+    isolated.apply(report(isolated.now));
+    assert_eq!(isolated.level("b", Critical).until(100).got, ["90 webhook0 +a +b"]);
+
+    cluster.now = isolated.now;
+    cluster.merge(&isolated, fork).apply(report(isolated.now)).level("b", Critical).end_rejoin();
+    assert_eq!(cluster.until(300).got, [""; 0]);
+}

@@ -64,8 +64,10 @@ impl Member {
 
     /// Retries an idempotent change until it is applied.
     pub async fn propose_until_applied(&self, command: &Command) -> Result<AppliedCommand, Failure> {
+        let is_own_report = matches!(command, Command::RecordPlans { member, .. } if *member == self.me());
+
         loop {
-            if command.publishes_events() || matches!(command, Command::RecordPlans { .. }) {
+            if command.publishes_events() || is_own_report {
                 // These can cause notifications, so those that this member sent while isolated must be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
