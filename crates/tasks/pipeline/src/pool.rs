@@ -6,28 +6,24 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use xxhash_rust::xxh3::Xxh3;
 
-pub(crate) struct Pool<T: ?Sized> {
+pub(crate) struct Pool<T> {
     entries: Mutex<Entries<T>>,
 }
 
-struct Entries<T: ?Sized> {
+struct Entries<T> {
     /// By the digest of their sources.
     values: BTreeMap<u128, Weak<T>>,
     /// The number of values that the last sweep has left.
     swept: usize,
 }
 
-impl<T: ?Sized> Pool<T> {
+impl<T> Pool<T> {
     pub const fn new() -> Pool<T> {
         Pool { entries: Mutex::new(Entries { values: BTreeMap::new(), swept: 0 }) }
     }
 
     /// The value that is in use for `source`, or else a new one. `source` must have everything that `build` reads.
-    pub fn share<E>(
-        &self,
-        source: impl Hash,
-        build: impl FnOnce() -> Result<Arc<T>, E>,
-    ) -> Result<Arc<T>, E> {
+    pub fn share<E>(&self, source: impl Hash, build: impl FnOnce() -> Result<T, E>) -> Result<Arc<T>, E> {
         let mut hasher = Xxh3::new();
         source.hash(&mut hasher);
         let digest = hasher.digest128();
@@ -36,7 +32,7 @@ impl<T: ?Sized> Pool<T> {
             return Ok(value);
         }
 
-        let value = build()?;
+        let value = Arc::new(build()?);
         self.lock().insert(digest, &value);
         Ok(value)
     }
@@ -46,7 +42,7 @@ impl<T: ?Sized> Pool<T> {
     }
 }
 
-impl<T: ?Sized> Entries<T> {
+impl<T> Entries<T> {
     /// Removes the entries of dropped values whenever the number of entries has doubled.
     fn insert(&mut self, digest: u128, value: &Arc<T>) {
         self.values.insert(digest, Arc::downgrade(value));
@@ -63,7 +59,7 @@ mod tests {
     use super::*;
 
     fn share(pool: &Pool<u32>, number: u32) -> Arc<u32> {
-        pool.share(number, || Ok::<_, ()>(Arc::new(number))).unwrap()
+        pool.share(number, || Ok::<_, ()>(number)).unwrap()
     }
 
     #[test]

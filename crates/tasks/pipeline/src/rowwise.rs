@@ -14,9 +14,9 @@ use std::sync::Arc;
 pub fn compile_lambda(expr: &tick::ast::Expr, what: &str) -> Result<Arc<Lambda>, String> {
     static POOL: Pool<Lambda> = Pool::new();
 
-    // A lambda keeps its formatted source for messages.
+    // Only the formatted source shows nested lambdas, which have their own state. Messages quote it too.
     let source = (canonical(expr), tick::format_expr(expr));
-    let compile = || Lambda::compile(expr, lambda::FunctionSet::Task).map(Arc::new);
+    let compile = || Lambda::compile(expr, lambda::FunctionSet::Task);
     POOL.share(source, compile).map_err(|error| format!("{what}: {error}"))
 }
 

@@ -103,7 +103,8 @@ pub(crate) struct Tasks {
     shard: u32,
     slots: Slab<RunningTask>,
     by_id: BTreeMap<Name, usize>,
-    /// By slot: numbers in the order of the ids, which are cheaper to compare. Empty after a task was added.
+    /// By slot: numbers in the order of the ids, which are cheaper to compare. A new task clears them, and
+    /// [`Self::readers`] makes them again.
     ranks: Vec<u32>,
     /// The tasks with nodes that want ticks.
     timed: BTreeMap<Name, usize>,

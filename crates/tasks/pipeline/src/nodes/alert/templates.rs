@@ -59,7 +59,7 @@ impl Templates {
         POOL.share((id, message, details, annotations, server_info), || {
             let mut templates = Templates::parse(id, message, details, server)?;
             annotations.iter().try_for_each(|(name, source)| templates.add_annotation(name, source))?;
-            Ok(Arc::new(templates))
+            Ok(templates)
         })
     }
 
@@ -310,5 +310,24 @@ fn field(value: &model::Value) -> Value<'_> {
         model::Value::Str(v) => Value::from(&**v),
         model::Value::Time(v) => Value::time(*v),
         model::Value::Duration(v) => Value::Duration(*v),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_equal_templates_of_the_same_server_are_shared() {
+        let of = |message: &str, hostname: &str| {
+            let alert = Alert { message: message.to_owned(), ..Alert::default() };
+            let server = Server { hostname: hostname.to_owned(), ..Server::default() };
+            Templates::of(&alert, &server).unwrap()
+        };
+
+        let first = of("shared", "a");
+        assert!(Arc::ptr_eq(&first, &of("shared", "a")));
+        assert!(!Arc::ptr_eq(&first, &of("shared", "b")));
+        assert!(!Arc::ptr_eq(&first, &of("other", "a")));
     }
 }
