@@ -80,6 +80,7 @@ mod power;
 mod rejoins;
 mod relays;
 mod renewals;
+mod reports;
 mod scenes;
 mod setup;
 mod sink;

@@ -230,7 +230,7 @@ fn merged_batches_count_once_when_their_leader_is_killed() {
     super::scene(async || {
         let mut cluster = cluster(3, store::Sync::Always, None);
         cluster.flush_time = Duration::from_millis(2);
-        cluster.tune = |options| options.commit_window = WINDOW + 2 * member::merge::MERGE_DELAY;
+        cluster.tune = |options| options.commit_window = WINDOW + member::merge::MERGE_DELAY;
         let mut story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();
         story.define_task(TASK, SCRIPT).await.unwrap();
 
