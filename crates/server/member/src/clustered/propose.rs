@@ -64,10 +64,12 @@ impl Member {
 
     /// Retries an idempotent change until it is applied.
     pub async fn propose_until_applied(&self, command: &Command) -> Result<AppliedCommand, Failure> {
+        // Before version 5, a report that follows the merge would repeat its notification.
         let is_own_report = matches!(command, Command::RecordPlans { member, .. } if *member == self.me());
+        let waits_for_merge = command.publishes_events() || (is_own_report && self.catalog().has_version_5());
 
         loop {
-            if command.publishes_events() || is_own_report {
+            if waits_for_merge {
                 // These can cause notifications, so those that this member sent while isolated must be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
