@@ -52,6 +52,10 @@ pub struct Alerting {
     pub(crate) observations: Observations,
     /// When points last bypassed this isolated member.
     pub(crate) interrupted_at: Option<Time>,
+    /// The index of the first entry that this member has logged in isolation, by shard.
+    pub first_isolated_entries: Vec<u64>,
+    /// The firing alerts whose last report comes from an earlier entry. Its point may have been written to any member.
+    pub(crate) reported_before_isolation: BTreeSet<AlertKey>,
     pub(crate) downtime: Option<Downtime>,
     pub tree: Option<Tree>,
     /// The default urgency of received alerts. It outlasts the tree that chose it.

@@ -95,11 +95,15 @@ impl Alerting {
             return;
         }
 
+        let first_entry = self.first_isolated_entries.get(event.identity.shard as usize);
+        let precedes_isolation = first_entry.is_some_and(|first| event.identity.index < *first);
+
         for topic in self.topics_reached_by(event) {
             let id = self.topics.shared_id(&topic, &event.state.id);
             let alert = self.topics.confirmed_by(&topic, event);
             let task = alert.map_or(&event.task, |alert| &alert.source.task).clone();
             let key = AlertKey { topic: topic.clone(), id, task };
+            let was_reported_before = self.reported_before_isolation.remove(&key);
 
             let Some(alert) = alert.filter(|alert| alert.is_firing()) else {
                 self.observations.remove(&key);
@@ -107,8 +111,13 @@ impl Alerting {
             };
 
             let hold = self.hold(HoldScope::Tree, &topic, alert, at);
-            if self.is_interrupted(&topic, alert, at) {
+            if was_reported_before || self.is_interrupted(&topic, alert, at) {
                 self.holds.changed.insert(Hold::Unconfirmed);
+            }
+
+            // The renewal of a received alert has the default identity, which looks like an early entry.
+            if precedes_isolation && !alert.source.is_received() {
+                self.reported_before_isolation.insert(key.clone());
             }
             self.observations.insert(key, Observation { at, hold, is_interrupted: false });
         }
@@ -133,6 +142,15 @@ impl Alerting {
     pub(crate) fn is_interrupted(&self, topic: &str, alert: &Alert, now: Time) -> bool {
         self.end_of_interruption(now).is_some()
             && self.observation(&topic.into(), alert).is_none_or(|observation| observation.is_interrupted)
+    }
+
+    /// Whether an alert's last report comes from the log that this member has copied for its isolation.
+    pub(crate) fn is_reported_before_isolation(&self, topic: &str, alert: &Alert) -> bool {
+        self.reported_before_isolation.contains(&AlertKey::new(
+            &topic.into(),
+            &alert.state.id.as_str().into(),
+            alert,
+        ))
     }
 
     /// Has the plans that depend on observations made again. In a member that gets no points, nothing could contradict an

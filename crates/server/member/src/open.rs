@@ -115,6 +115,10 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         .map(|_| fork::isolation(&state).map(Arc::new))
         .transpose()
         .map_err(Error::cluster)?;
+    if let Some(isolation) = &isolation {
+        replicated.catalog.write().alerting_mut().first_isolated_entries.clone_from(&isolation.first);
+    }
+
     let for_resharding = tasks(&options, &replicated, &configuration, None);
     shard_count::finish_change(&state, me, options.shards, (&for_resharding, settings(&options).lifetimes))?;
     drop(for_resharding);

@@ -229,6 +229,7 @@ impl HoldCheck<'_> {
     fn unreported_in_isolation(&self) -> Option<Hold> {
         let MemberMode::Isolated { fork } = self.state.mode() else { return None };
         let is_reported = self.state.is_reported_after(fork, self.alert)
+            && !self.state.is_reported_before_isolation(self.topic, self.alert)
             && !self.state.is_interrupted(self.topic, self.alert, self.now);
         (!is_reported || self.state.partial_view.is_some()).then_some(Hold::Unconfirmed)
     }

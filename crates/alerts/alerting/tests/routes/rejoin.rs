@@ -144,6 +144,18 @@ fn a_full_view_reminds_after_an_interruption_once_the_source_reports_or_two_minu
 }
 
 #[test]
+fn a_point_from_before_the_isolation_pages_but_does_not_show_that_its_source_reports_here() {
+    let mut story = Story::routed(json!({"group_interval": "10s", "repeat_interval": "30s"}));
+    story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
+    story.member.catalog.alerting_mut().first_isolated_entries = vec![story.member.index + 2];
+    story.publish_by("first").until(20);
+
+    story.member.catalog.alerting_mut().age_observations(story.now, false);
+    assert_eq!(story.until(300).got, ["30 webhook0 +a"]);
+    assert_eq!(story.publish_by("first").until(310).got[1..], ["310 webhook0 +a"]);
+}
+
+#[test]
 fn a_full_view_retries_after_a_timeout_without_the_alerts_whose_points_it_lacks() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40);
