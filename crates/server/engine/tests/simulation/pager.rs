@@ -9,9 +9,11 @@ mod team;
 
 use super::rejoins::Rejoins;
 use super::story::Story;
+use catalog::Catalog;
 use engine::Engine;
 use futures::future::join_all;
-use judge::{Judge, View};
+use judge::{Isolation, Judge, View};
+use model::Level;
 use parking_lot::Mutex;
 use rules::{DELAY, RULES, Rules};
 use std::sync::Arc;
@@ -21,7 +23,7 @@ use team::{Team, host_name};
 use test_support::LIMIT;
 use test_support::chance::Chance;
 use test_support::http::Server;
-use test_support::specification::RETRY;
+use test_support::specification::{AlertId, RETRY};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -29,6 +31,7 @@ use tokio::time::{sleep, timeout};
 const TICK: Duration = Duration::from_millis(100);
 
 const HOSTS: usize = 2;
+const ROUTED_ENDPOINTS: usize = 2;
 
 /// Steps after the faults.
 const CALM_STEPS: usize = 4;
@@ -179,6 +182,37 @@ fn has_full_view(engine: &Engine) -> Option<bool> {
     engine.isolated_engine().map(|isolated| isolated.catalog().alerting().partial_view.is_none())
 }
 
+fn isolation(engine: &Engine) -> Isolation {
+    let Some(isolated) = engine.isolated_engine() else {
+        return if engine.host.is_isolated() { Isolation::Closed } else { Isolation::None };
+    };
+
+    let catalog = isolated.catalog();
+    let pending_level = |id @ (rule, host): AlertId| {
+        let (task, topic) = RULES[rule];
+        let level = catalog.alerting().topics.alert(topic, &host_name(host), task)?.level();
+        let endpoints = listed_levels(&catalog, id).filter(|listed| *listed == level).count();
+        (level != Level::Ok && endpoints < ROUTED_ENDPOINTS).then_some((id, level as u8))
+    };
+
+    Isolation::Open {
+        is_rejoining: !isolated.host.replicated.is_delivering(),
+        pending: alert_ids().filter_map(pending_level).collect(),
+    }
+}
+
+fn alert_ids() -> impl Iterator<Item = AlertId> {
+    (0..RULES.len()).flat_map(|rule| (0..HOSTS).map(move |host| (rule, host)))
+}
+
+/// The levels that the log has of an alert, for all routed endpoints.
+fn listed_levels(catalog: &Catalog, (rule, host): AlertId) -> impl Iterator<Item = Level> {
+    let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
+    listed
+        .filter(move |(_, entry)| *entry.key.task == *RULES[rule].0 && *entry.key.id == *host_name(host))
+        .map(|(_, entry)| entry.alert.level)
+}
+
 fn view(engine: &Engine) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
         let (task, topic) = RULES[rule];
@@ -195,22 +229,17 @@ fn view(engine: &Engine) -> View {
         )
     };
 
-    let ids = (0..RULES.len()).flat_map(|rule| (0..HOSTS).map(move |host| (rule, host)));
-    let endpoints = |(rule, host): (usize, usize)| {
-        let catalog = engine.catalog();
-        let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
-        listed
-            .filter(|(_, entry)| *entry.key.task == *RULES[rule].0 && *entry.key.id == *host_name(host))
-            .count()
-    };
+    let is_logged = |id: &AlertId| listed_levels(&engine.catalog(), *id).count() >= ROUTED_ENDPOINTS;
 
     let replicated = &engine.host.replicated;
     View {
+        member: replicated.me,
+        isolation: isolation(engine),
         has_full_view: has_full_view(engine) == Some(true),
         is_isolated: engine.is_isolated(),
         is_delivering: replicated.is_delivering(),
-        logged: ids.clone().filter(|id| endpoints(*id) >= 2).collect(),
-        alerts: ids.map(state).collect(),
+        logged: alert_ids().filter(is_logged).collect(),
+        alerts: alert_ids().map(state).collect(),
         rejoin: Rejoins::of(engine),
     }
 }

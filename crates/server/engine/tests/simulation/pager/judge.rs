@@ -19,6 +19,7 @@ const OBSERVATIONS: u32 = 3;
 
 /// One member's view of the cluster's state.
 pub struct View {
+    pub member: u64,
     pub is_isolated: bool,
     pub has_full_view: bool,
     pub is_delivering: bool,
@@ -27,6 +28,19 @@ pub struct View {
     /// The alerts that the log has for both routed endpoints.
     pub logged: BTreeSet<AlertId>,
     pub rejoin: Rejoins,
+    pub isolation: Isolation,
+}
+
+/// The data of a member's isolation.
+pub enum Isolation {
+    None,
+    /// It is left from before a restart.
+    Closed,
+    /// `pending` has the levels that fire there, and that its log lacks for a routed endpoint.
+    Open {
+        is_rejoining: bool,
+        pending: BTreeSet<(AlertId, u8)>,
+    },
 }
 
 /// Changes whenever a sender may have failed.
@@ -51,6 +65,8 @@ pub struct Judge {
     unlogged: BTreeMap<AlertId, usize>,
     /// The routed alerts that the cluster has sent, and that some member still has as firing and undelivered.
     pending_elsewhere: BTreeSet<AlertId>,
+    /// The levels that each member stopped sending when it began to rejoin, and that it sends if the rejoin fails.
+    pending_since_rejoin: BTreeMap<u64, BTreeSet<(AlertId, u8)>>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
     pub rejoins: Rejoins,
@@ -73,6 +89,7 @@ impl Judge {
             has_full_view: false,
             unlogged: BTreeMap::new(),
             pending_elsewhere: BTreeSet::new(),
+            pending_since_rejoin: BTreeMap::new(),
             queues: BTreeMap::new(),
             rejoins: Rejoins::default(),
             status: 200,
@@ -138,6 +155,7 @@ impl Judge {
 
         for view in &mut views {
             self.rejoins.include(std::mem::take(&mut view.rejoin));
+            self.follow_rejoin(view);
         }
 
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
@@ -158,6 +176,24 @@ impl Judge {
             alert.is_replicating = *observed < OBSERVATIONS;
             alert.is_replicating
         });
+    }
+
+    fn follow_rejoin(&mut self, view: &View) {
+        let levels = self.pending_since_rejoin.entry(view.member).or_default();
+        match &view.isolation {
+            Isolation::None => levels.clear(),
+            Isolation::Closed => {}
+            Isolation::Open { is_rejoining: true, pending } => levels.clone_from(pending),
+            Isolation::Open { is_rejoining: false, pending } => {
+                levels.retain(|level| pending.contains(level))
+            }
+        }
+    }
+
+    /// Whether a member may still have to send a level that the cluster has sent too.
+    fn is_pending(&self, level: &(AlertId, u8)) -> bool {
+        self.pending_elsewhere.contains(&level.0)
+            || self.pending_since_rejoin.values().any(|levels| levels.contains(level))
     }
 
     pub fn receive(&mut self, request: &Request) -> Response {
@@ -220,7 +256,7 @@ impl Judge {
         let is_from_full_view = is_provisional && self.has_full_view;
         let mut recovered = got.firing.iter().filter(|(id, _)| self.model.alerts[id].level == 0);
         let was_pending = self.model.endpoints[endpoint].is_routed
-            && recovered.all(|(id, _)| self.pending_elsewhere.contains(id));
+            && recovered.all(|(id, level)| self.is_pending(&(*id, *level)));
 
         let excuses = [
             (is_from_full_view && was_pending, Property::FalsePage, Excuse::OutOfOrder),
