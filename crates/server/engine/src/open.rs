@@ -29,10 +29,10 @@ impl Engine {
             member::open::open(options, &data_dir)?;
         let stalls = Arc::new(Stalls::default());
 
-        // The wait at a shard's leader counts against the configured window.
+        // A write waits for half a window on average, so twice the delay at a shard's leader keeps the mean wait the same.
         let configured = host.options.commit_window;
-        let merge_delay = if cluster.is_some() { MERGE_DELAY.min(configured / 2) } else { Duration::ZERO };
-        let commit_window = configured - merge_delay;
+        let merge_delay = if cluster.is_some() { MERGE_DELAY.min(configured / 4) } else { Duration::ZERO };
+        let commit_window = configured - 2 * merge_delay;
 
         let engine = Arc::new_cyclic(|weak| Engine {
             weak: weak.clone(),
