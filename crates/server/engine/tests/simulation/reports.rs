@@ -1,9 +1,11 @@
 //! Reports of deliveries that reach the cluster late.
 
 use super::stage::Scene;
+use engine::Engine;
+use std::sync::Arc;
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK, WARNING, group_id};
-use test_support::until;
+use test_support::{until, until_async};
 
 #[test]
 fn a_report_that_a_partition_has_delayed_waits_for_the_merge() {
@@ -32,6 +34,12 @@ fn a_report_that_a_partition_has_delayed_waits_for_the_merge() {
         scene.write(owner, &["h1"], CRITICAL).await;
         until("a delivery in flight", || !receivers.awaits_held()).await;
         scene.story.cluster.net.heal();
+
+        // A rejoin begins by stopping the deliveries. The report then has a quorum, and time to commit.
+        let is_delivering = |engine: Arc<Engine>| async move {
+            engine.isolated_engine().unwrap().host.replicated.is_delivering()
+        };
+        until_async("the rejoin", async || !scene.on(owner, is_delivering).await).await;
         tokio::time::sleep(Duration::from_secs(3)).await;
 
         // With the report alone, the majority would owe the receiver another recovery.

@@ -31,8 +31,11 @@ const AGENT_PAUSE_MILLIS: u64 = 650;
 const IMPORTERS: u64 = 12;
 const WRITES_PER_ROUND: usize = 3;
 
-/// All writers use one member, so that few are needed. They move on after this many seconds.
+/// A group of writers uses one member, so that few are needed. They move on after this many seconds.
 const SECONDS_PER_MEMBER: u64 = 2;
+
+/// One in so many runs has a second group of agents, so that leaders merge the batches of two members.
+const RUNS_PER_SECOND_GROUP: u64 = 4;
 
 #[derive(Default)]
 struct Series {
@@ -87,11 +90,13 @@ struct Writers {
     ledger: Arc<Mutex<Ledger>>,
     members: Clients,
     begun: Instant,
+    /// Each group writes to another member.
+    group: u64,
 }
 
 impl Writers {
     async fn write(&self, writer: u64) {
-        let turn = (self.begun.elapsed().as_secs() / SECONDS_PER_MEMBER) as usize;
+        let turn = (self.begun.elapsed().as_secs() / SECONDS_PER_MEMBER + self.group) as usize;
         let Some(member) = self.members.lock().iter().cycle().nth(turn).cloned() else { return };
         let hosts = self.ledger.lock().attempt(writer);
         let lines = hosts.each_ref().map(|host| format!("unkeyed,host={host} value=1 1\n")).concat();
@@ -134,12 +139,24 @@ pub struct UnkeyedWriters {
 
 impl UnkeyedWriters {
     pub fn start(&mut self, members: &Clients, chance: &Chance) {
-        let writers =
-            Writers { ledger: self.ledger.clone(), members: members.clone(), begun: Instant::now() };
-        for agent in 0..AGENTS {
-            self.running.spawn(writers.clone().run_agent(agent, Chance::new(chance.next_u64())));
+        self.start_agents(members, 0, chance);
+
+        let seed = chance.next_u64();
+        self.running.spawn(self.writers(members, 0).run_importers(Chance::new(seed)));
+        if seed.is_multiple_of(RUNS_PER_SECOND_GROUP) {
+            self.start_agents(members, 1, &Chance::new(seed));
         }
-        self.running.spawn(writers.run_importers(Chance::new(chance.next_u64())));
+    }
+
+    fn start_agents(&mut self, members: &Clients, group: u64, chance: &Chance) {
+        let first = group * (AGENTS + IMPORTERS);
+        for agent in first..first + AGENTS {
+            self.running.spawn(self.writers(members, group).run_agent(agent, Chance::new(chance.next_u64())));
+        }
+    }
+
+    fn writers(&self, members: &Clients, group: u64) -> Writers {
+        Writers { ledger: self.ledger.clone(), members: members.clone(), begun: Instant::now(), group }
     }
 
     /// Writes in progress remain attempts.
@@ -230,15 +247,13 @@ fn merged_batches_count_once_when_their_leader_is_killed() {
     super::scene(async || {
         let mut cluster = cluster(3, store::Sync::Always, None);
         cluster.flush_time = Duration::from_millis(2);
-        cluster.tune = |options| options.commit_window = WINDOW + member::merge::MERGE_DELAY;
+        cluster.tune = |options| options.commit_window = WINDOW + 2 * member::merge::MERGE_DELAY;
         let mut story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();
         story.define_task(TASK, SCRIPT).await.unwrap();
 
         let mut unkeyed = UnkeyedWriters::default();
-        for agent in 0..3 * AGENTS {
-            let begun = Instant::now() - Duration::from_secs(agent % 3 * SECONDS_PER_MEMBER);
-            let writers = Writers { ledger: unkeyed.ledger.clone(), members: story.clients.clone(), begun };
-            unkeyed.running.spawn(writers.run_agent(agent, Chance::new(agent)));
+        for group in 0..3 {
+            unkeyed.start_agents(&story.clients, group, &Chance::new(group));
         }
 
         for round in 0..12 {
