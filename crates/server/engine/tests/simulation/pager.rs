@@ -4,17 +4,19 @@
 //! count once the cluster has recovered: first for what the faults have left, and then for further steps.
 
 mod judge;
+mod pending;
 mod rules;
 mod team;
 
 use super::rejoins::Rejoins;
 use super::story::Story;
+use alerting::log::ListedAlert;
 use catalog::Catalog;
 use engine::Engine;
 use futures::future::join_all;
-use judge::{Isolation, Judge, View};
-use model::Level;
+use judge::{Judge, View};
 use parking_lot::Mutex;
+use pending::Pending;
 use rules::{DELAY, RULES, Rules};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -52,10 +54,11 @@ impl Pager {
         let members = story.clients.clone();
         let receiver = Server::start(move |request| {
             let members = members.lock().clone();
-            let views: Vec<bool> = members.iter().filter_map(|member| member.peek(has_full_view)?).collect();
+            let if_full = |engine: &Engine| has_full_view(engine).then_some(engine.host.replicated.me);
+            let full_views: Vec<u64> = members.iter().filter_map(|member| member.peek(if_full)?).collect();
 
             let mut judge = receiving.lock();
-            judge.has_full_view |= views.contains(&true);
+            judge.full_views.extend(full_views);
             judge.receive(request)
         });
         let rules = Rules::draw(receiver.url(), story.receivers.tree(), &chance);
@@ -177,40 +180,20 @@ async fn observe(team: Arc<Team>) {
     }
 }
 
-/// `None` unless the member is isolated.
-fn has_full_view(engine: &Engine) -> Option<bool> {
-    engine.isolated_engine().map(|isolated| isolated.catalog().alerting().partial_view.is_none())
-}
-
-fn isolation(engine: &Engine) -> Isolation {
-    let Some(isolated) = engine.isolated_engine() else {
-        return if engine.host.is_isolated() { Isolation::Closed } else { Isolation::None };
-    };
-
-    let catalog = isolated.catalog();
-    let pending_level = |id @ (rule, host): AlertId| {
-        let (task, topic) = RULES[rule];
-        let level = catalog.alerting().topics.alert(topic, &host_name(host), task)?.level();
-        let endpoints = listed_levels(&catalog, id).filter(|listed| *listed == level).count();
-        (level != Level::Ok && endpoints < ROUTED_ENDPOINTS).then_some((id, level as u8))
-    };
-
-    Isolation::Open {
-        is_rejoining: !isolated.host.replicated.is_delivering(),
-        pending: alert_ids().filter_map(pending_level).collect(),
-    }
+fn has_full_view(engine: &Engine) -> bool {
+    engine.isolated_engine().is_some_and(|isolated| isolated.catalog().alerting().partial_view.is_none())
 }
 
 fn alert_ids() -> impl Iterator<Item = AlertId> {
     (0..RULES.len()).flat_map(|rule| (0..HOSTS).map(move |host| (rule, host)))
 }
 
-/// The levels that the log has of an alert, for all routed endpoints.
-fn listed_levels(catalog: &Catalog, (rule, host): AlertId) -> impl Iterator<Item = Level> {
+/// What the log has of an alert, for all routed endpoints.
+fn listings(catalog: &Catalog, (rule, host): AlertId) -> impl Iterator<Item = &ListedAlert> {
     let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
     listed
-        .filter(move |(_, entry)| *entry.key.task == *RULES[rule].0 && *entry.key.id == *host_name(host))
-        .map(|(_, entry)| entry.alert.level)
+        .map(|(_, listed)| listed)
+        .filter(move |listed| *listed.key.task == *RULES[rule].0 && *listed.key.id == *host_name(host))
 }
 
 fn view(engine: &Engine) -> View {
@@ -229,17 +212,17 @@ fn view(engine: &Engine) -> View {
         )
     };
 
-    let is_logged = |id: &AlertId| listed_levels(&engine.catalog(), *id).count() >= ROUTED_ENDPOINTS;
+    let is_logged = |id: &AlertId| listings(&engine.catalog(), *id).count() >= ROUTED_ENDPOINTS;
 
     let replicated = &engine.host.replicated;
     View {
         member: replicated.me,
-        isolation: isolation(engine),
-        has_full_view: has_full_view(engine) == Some(true),
+        has_full_view: has_full_view(engine),
         is_isolated: engine.is_isolated(),
         is_delivering: replicated.is_delivering(),
         logged: alert_ids().filter(is_logged).collect(),
         alerts: alert_ids().map(state).collect(),
+        pending: Pending::of(engine),
         rejoin: Rejoins::of(engine),
     }
 }

@@ -1,6 +1,7 @@
 //! Gives each notification to the model, and collects the violations.
 
 use super::TICK;
+use super::pending::{Levels, Pending};
 use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
 use crate::simulation::rejoins::Rejoins;
@@ -27,20 +28,8 @@ pub struct View {
     pub alerts: BTreeMap<AlertId, (u8, Time)>,
     /// The alerts that the log has for both routed endpoints.
     pub logged: BTreeSet<AlertId>,
+    pub pending: Pending,
     pub rejoin: Rejoins,
-    pub isolation: Isolation,
-}
-
-/// The data of a member's isolation.
-pub enum Isolation {
-    None,
-    /// It is left from before a restart.
-    Closed,
-    /// `pending` has the levels that fire there, and that its log lacks for a routed endpoint.
-    Open {
-        is_rejoining: bool,
-        pending: BTreeSet<(AlertId, u8)>,
-    },
 }
 
 /// Changes whenever a sender may have failed.
@@ -59,14 +48,12 @@ pub struct Judge {
     /// The faults are over, and the cluster has recovered.
     pub is_calm: bool,
     pub is_muted: bool,
-    /// An isolated member has had a full view since the last tick.
-    pub has_full_view: bool,
+    /// The isolated members that have had a full view since the last tick.
+    pub full_views: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
-    /// The routed alerts that the cluster has sent, and that some member still has as firing and undelivered.
-    pending_elsewhere: BTreeSet<AlertId>,
-    /// The levels that each member stopped sending when it began to rejoin, and that it sends if the rejoin fails.
-    pending_since_rejoin: BTreeMap<u64, BTreeSet<(AlertId, u8)>>,
+    /// By member. See [`Pending`].
+    pending: BTreeMap<u64, Levels>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
     pub rejoins: Rejoins,
@@ -86,10 +73,9 @@ impl Judge {
             replicating: BTreeMap::new(),
             is_calm: false,
             is_muted: false,
-            has_full_view: false,
+            full_views: BTreeSet::new(),
             unlogged: BTreeMap::new(),
-            pending_elsewhere: BTreeSet::new(),
-            pending_since_rejoin: BTreeMap::new(),
+            pending: BTreeMap::new(),
             queues: BTreeMap::new(),
             rejoins: Rejoins::default(),
             status: 200,
@@ -148,21 +134,18 @@ impl Judge {
 
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
-        self.has_full_view = views.iter().any(|view| view.has_full_view);
+        self.full_views = views.iter().filter(|view| view.has_full_view).map(|view| view.member).collect();
         if views.iter().any(|view| view.is_isolated && !view.has_full_view) {
             Path::PartialView.count();
         }
 
         for view in &mut views {
             self.rejoins.include(std::mem::take(&mut view.rejoin));
-            self.follow_rejoin(view);
+            view.pending.update(self.pending.entry(view.member).or_default());
         }
 
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
-
-        let is_pending_in = |view: &View, id: &AlertId| view.alerts[id].0 > 0 && !view.logged.contains(id);
-        self.pending_elsewhere.retain(|id| views.iter().any(|view| is_pending_in(view, id)));
 
         views.retain(|view| view.is_delivering || !view.is_isolated);
 
@@ -176,24 +159,6 @@ impl Judge {
             alert.is_replicating = *observed < OBSERVATIONS;
             alert.is_replicating
         });
-    }
-
-    fn follow_rejoin(&mut self, view: &View) {
-        let levels = self.pending_since_rejoin.entry(view.member).or_default();
-        match &view.isolation {
-            Isolation::None => levels.clear(),
-            Isolation::Closed => {}
-            Isolation::Open { is_rejoining: true, pending } => levels.clone_from(pending),
-            Isolation::Open { is_rejoining: false, pending } => {
-                levels.retain(|level| pending.contains(level))
-            }
-        }
-    }
-
-    /// Whether a member may still have to send a level that the cluster has sent too.
-    fn is_pending(&self, level: &(AlertId, u8)) -> bool {
-        self.pending_elsewhere.contains(&level.0)
-            || self.pending_since_rejoin.values().any(|levels| levels.contains(level))
     }
 
     pub fn receive(&mut self, request: &Request) -> Response {
@@ -217,7 +182,6 @@ impl Judge {
         let excuses = self.excuses(endpoint, &got, is_provisional);
         for (id, _) in got.firing.iter().filter(|_| is_routed) {
             self.unlogged.insert(*id, failures());
-            self.pending_elsewhere.extend((!is_provisional).then_some(*id));
         }
 
         let model = self.model();
@@ -253,13 +217,14 @@ impl Judge {
         got: &Notification,
         is_provisional: bool,
     ) -> Vec<(Property, Excuse)> {
-        let is_from_full_view = is_provisional && self.has_full_view;
-        let mut recovered = got.firing.iter().filter(|(id, _)| self.model.alerts[id].level == 0);
+        let firing = got.firing.iter().map(|(id, level)| (*id, *level));
+        let recovered: Levels = firing.filter(|(id, _)| self.model.alerts[id].level == 0).collect();
+        let mut in_full_views = self.full_views.iter().filter_map(|member| self.pending.get(member));
         let was_pending = self.model.endpoints[endpoint].is_routed
-            && recovered.all(|(id, level)| self.is_pending(&(*id, *level)));
+            && in_full_views.any(|pending| pending.is_superset(&recovered));
 
         let excuses = [
-            (is_from_full_view && was_pending, Property::FalsePage, Excuse::OutOfOrder),
+            (is_provisional && was_pending, Property::FalsePage, Excuse::OutOfOrder),
             (
                 self.repeats_under_another_name(endpoint, &got.key),
                 Property::Duplicate,
