@@ -57,13 +57,13 @@ fn screen(cluster: &Cluster) -> String {
     text
 }
 
-/// Not one of the problems: those raise alerts, and such a cluster works.
+/// Not one of the problems: those raise alerts, and such a cluster works. During an outage the count would lack members.
 fn shard_shortage(cluster: &Cluster) -> Option<String> {
     let is_worker =
         |member: &&Member| member.status == "alive" && !member.roles.iter().any(|role| role == "witness");
     let members = cluster.members.iter().filter(is_worker).count();
     let shards = cluster.shards.len();
-    (1..members).contains(&shards).then(|| format!(
+    (cluster.healthy && (1..members).contains(&shards)).then(|| format!(
 "Only {shards} of {members} members can run tasks. To use all, restore a backup into a new cluster with [cluster] shards = {members}.\n"))
 }
 
