@@ -32,6 +32,7 @@ use arc_swap::ArcSwap;
 use lane::Lane;
 use model::{Name, Time};
 use parking_lot::Mutex;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -290,6 +291,10 @@ impl Deliverer {
 
     /// Removes deliveries that another member now owns, or that the outbox has dropped. An attempt in flight continues.
     pub fn cancel<'a>(&self, dropped: impl IntoIterator<Item = (&'a Name, &'a Name, DeliveryId)>) {
+        // Newest first. Removing a delivery releases the next one of its alert, which would overtake it.
+        let mut dropped = Vec::from_iter(dropped);
+        dropped.sort_unstable_by_key(|(.., id)| Reverse(*id));
+
         for (topic, handler, id) in dropped {
             if let Some(lane) = self.lane(topic, handler) {
                 lane.cancel(id);

@@ -252,6 +252,30 @@ async fn cancelled_deliveries_unblock_the_next() {
     assert_eq!(rig.delivered(1).await, [2]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_recovery_overtakes_its_alert_while_a_queue_is_handed_over() {
+    const ALERTS: u64 = 4000;
+
+    let receiver = Receiver::start(&[]);
+    let rig = Rig::new(fast());
+    let spec = post("p", &receiver.url());
+    for number in 0..ALERTS {
+        let mut waiting = delivery(number, &format!("e{number}"), Level::Critical, &spec);
+        waiting.next_at = common::now() + 3600 * 1_000_000_000;
+        rig.deliverer.submit(waiting);
+    }
+    for number in 0..ALERTS {
+        rig.submit(ALERTS + number, &format!("e{number}"), Level::Ok, &spec);
+    }
+
+    let topic = Name::from("main:t:alert2");
+    let handler = Name::from("p");
+    rig.deliverer.cancel((0..2 * ALERTS).map(|id| (&topic, &handler, DeliveryId(id))));
+
+    let stats = lane(&rig, "p");
+    assert_eq!((stats.queued, stats.in_flight, stats.delivered, stats.failed), (0, 0, 0, 0));
+}
+
 /// A member may lose a topic and get it back while an attempt runs.
 #[tokio::test]
 async fn a_delivery_that_comes_back_during_its_attempt_is_tried_again() {
