@@ -147,26 +147,45 @@ impl Share {
         self.budget.as_ref()
     }
 
-    /// Reports changes. Returns the budget if it is exceeded and memory is short, unless this shard
-    /// holds less than half of an equal part.
+    /// Reports changes. Returns the budget if it is exceeded and this shard should free memory.
     #[inline]
     pub fn exceeded(&mut self) -> Option<Arc<Budget>> {
-        let unchanged = (self.held - self.reported).abs() < REPORTED_MIN;
-        // Memory may have become short since.
-        if unchanged && self.budget.as_ref()?.is_within_limit() { None } else { self.report(1.0) }
+        if (self.held - self.reported).abs() >= REPORTED_MIN {
+            self.report();
+        }
+
+        let budget = self.budget.as_ref()?;
+        (!budget.is_within_limit() && self.is_liable(budget)).then(|| budget.clone())
     }
 
-    /// Like [`Self::exceeded`], but compares with a `part` of the budget, and always reports.
-    #[cold]
-    pub fn report(&mut self, part: f64) -> Option<Arc<Budget>> {
-        let budget = self.budget.as_ref()?;
-        let new = self.held - self.reported;
-        self.reported = self.held;
-        let all = budget.held.fetch_add(new, Relaxed) + new;
+    /// Takes the `bytes` of a task out of the budget, unless an eighth of it is free. With less, the tasks would soon be
+    /// measured again. If this returns true, the caller must end the task.
+    ///
+    /// The check and the subtraction are one atomic step, so two shards never end tasks for the same excess.
+    pub fn surrender(&mut self, bytes: i64) -> bool {
+        self.report();
+        let Some(budget) = self.budget.as_ref().filter(|budget| self.is_liable(budget)) else { return false };
 
+        let target = budget.max - budget.max / 8;
+        let subtract = |all: i64| (all > target).then_some(all - bytes);
+        let is_surrendered = budget.held.fetch_update(Relaxed, Relaxed, subtract).is_ok();
+        if is_surrendered {
+            self.reported -= bytes;
+        }
+        is_surrendered
+    }
+
+    #[cold]
+    fn report(&mut self) {
+        let Some(budget) = &self.budget else { return };
+        budget.held.fetch_add(self.held - self.reported, Relaxed);
+        self.reported = self.held;
+    }
+
+    /// Whether memory is short, and this shard holds more than half of an equal part of the budget.
+    fn is_liable(&self, budget: &Budget) -> bool {
         let equal_part = budget.max / budget.shards.load(Relaxed).max(1);
-        let exceeded = all as f64 > budget.max as f64 * part && self.held > equal_part / 2;
-        (exceeded && (budget.is_memory_short)()).then(|| budget.clone())
+        self.held > equal_part / 2 && (budget.is_memory_short)()
     }
 }
 
@@ -202,10 +221,29 @@ mod tests {
 
         other.held = 99 << 20;
         assert!(other.exceeded().is_none());
-        assert!(other.report(0.9).is_some());
+        assert!(other.surrender(1 << 20), "less than an eighth is free");
 
         let mut alone = Share::new(Arc::new(Budget::new(1 << 20, || false, || ())));
         alone.held = 9 << 20;
         assert!(alone.exceeded().is_none(), "there is memory");
+        assert!(!alone.surrender(9 << 20));
+    }
+
+    #[test]
+    fn only_one_of_two_shards_pays_for_an_excess_that_both_notice() {
+        let budget = Arc::new(Budget::new(128 << 20, || true, || ()));
+        let mut first = Share::new(budget.clone());
+        let mut second = Share::new(budget.clone());
+        first.held = 78 << 20;
+        second.held = 78 << 20;
+        assert!(first.exceeded().is_none());
+        assert!(second.exceeded().is_some() && first.exceeded().is_some());
+
+        assert!(first.surrender(78 << 20));
+        assert!(!second.surrender(78 << 20), "the first shard is ending its task");
+
+        first.held = 0;
+        assert!(!first.surrender(0));
+        assert_eq!(budget.held.load(Relaxed), 78 << 20);
     }
 }

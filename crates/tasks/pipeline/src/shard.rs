@@ -343,10 +343,9 @@ impl Shard {
         }
 
         self.share.held = self.tasks.iter().map(|running| running.account.held()).sum();
-        // Ends tasks until an eighth of the budget is free. Otherwise everything would be measured again and again.
-        while self.share.report(7.0 / 8.0).is_some() {
-            let largest = self.tasks.slots().max_by_key(|&at| self.tasks[at].account.held());
-            let Some(at) = largest else { return };
+        while let Some(at) = self.tasks.slots().max_by_key(|&at| self.tasks[at].account.held())
+            && self.share.surrender(self.tasks[at].account.held())
+        {
             let why = "the server was short of memory, and this task held the most: keep fewer points in its windows, \
                        or give the server more memory";
             self.end_failed(at, Failure { why: why.into(), since: now });
