@@ -155,24 +155,27 @@ impl Share {
         }
 
         let budget = self.budget.as_ref()?;
-        (!budget.is_within_limit() && self.is_liable(budget)).then(|| budget.clone())
+        (!budget.is_within_limit() && self.should_free_memory(budget)).then(|| budget.clone())
     }
 
-    /// Takes the `bytes` of a task out of the budget, unless an eighth of it is free. With less, the tasks would soon be
-    /// measured again. If this returns true, the caller must end the task.
+    /// Subtracts the `bytes` of a task from the budget, if this shard should free memory and less than an eighth of the
+    /// budget is free. That margin keeps the budget from being exceeded again at once. The check and the subtraction are
+    /// one atomic step, so two shards never end tasks for the same excess.
     ///
-    /// The check and the subtraction are one atomic step, so two shards never end tasks for the same excess.
-    pub fn surrender(&mut self, bytes: i64) -> bool {
+    /// If this returns true, the caller must end the task and lower `held` by `bytes`.
+    pub fn try_reclaim(&mut self, bytes: i64) -> bool {
         self.report();
-        let Some(budget) = self.budget.as_ref().filter(|budget| self.is_liable(budget)) else { return false };
+        let Some(budget) = self.budget.as_ref().filter(|budget| self.should_free_memory(budget)) else {
+            return false;
+        };
 
         let target = budget.max - budget.max / 8;
         let subtract = |all: i64| (all > target).then_some(all - bytes);
-        let is_surrendered = budget.held.fetch_update(Relaxed, Relaxed, subtract).is_ok();
-        if is_surrendered {
+        let is_reclaimed = budget.held.fetch_update(Relaxed, Relaxed, subtract).is_ok();
+        if is_reclaimed {
             self.reported -= bytes;
         }
-        is_surrendered
+        is_reclaimed
     }
 
     #[cold]
@@ -183,7 +186,7 @@ impl Share {
     }
 
     /// Whether memory is short, and this shard holds more than half of an equal part of the budget.
-    fn is_liable(&self, budget: &Budget) -> bool {
+    fn should_free_memory(&self, budget: &Budget) -> bool {
         let equal_part = budget.max / budget.shards.load(Relaxed).max(1);
         self.held > equal_part / 2 && (budget.is_memory_short)()
     }
@@ -221,12 +224,12 @@ mod tests {
 
         other.held = 99 << 20;
         assert!(other.exceeded().is_none());
-        assert!(other.surrender(1 << 20), "less than an eighth is free");
+        assert!(other.try_reclaim(1 << 20), "less than an eighth is free");
 
         let mut alone = Share::new(Arc::new(Budget::new(1 << 20, || false, || ())));
         alone.held = 9 << 20;
         assert!(alone.exceeded().is_none(), "there is memory");
-        assert!(!alone.surrender(9 << 20));
+        assert!(!alone.try_reclaim(9 << 20));
     }
 
     #[test]
@@ -239,11 +242,11 @@ mod tests {
         assert!(first.exceeded().is_none());
         assert!(second.exceeded().is_some() && first.exceeded().is_some());
 
-        assert!(first.surrender(78 << 20));
-        assert!(!second.surrender(78 << 20), "the first shard is ending its task");
+        assert!(first.try_reclaim(78 << 20));
+        assert!(!second.try_reclaim(78 << 20), "the first shard is ending its task");
 
         first.held = 0;
-        assert!(!first.surrender(0));
+        assert!(!first.try_reclaim(0));
         assert_eq!(budget.held.load(Relaxed), 78 << 20);
     }
 }

@@ -344,7 +344,7 @@ impl Shard {
 
         self.share.held = self.tasks.iter().map(|running| running.account.held()).sum();
         while let Some(at) = self.tasks.slots().max_by_key(|&at| self.tasks[at].account.held())
-            && self.share.surrender(self.tasks[at].account.held())
+            && self.share.try_reclaim(self.tasks[at].account.held())
         {
             let why = "the server was short of memory, and this task held the most: keep fewer points in its windows, \
                        or give the server more memory";
