@@ -276,7 +276,12 @@ impl Queue {
         }
 
         let queue = self.events.get_mut(&event)?;
-        let position = queue.iter().position(|delivery| delivery.id == id)?;
+        // A backlog is delivered from the front and cancelled from the back. Neither may scan it.
+        let position = if queue.back()?.id == id {
+            queue.len() - 1
+        } else {
+            queue.iter().position(|delivery| delivery.id == id)?
+        };
         let delivery = queue.remove(position)?;
         self.bytes = self.bytes.saturating_sub(delivery.bytes());
 
