@@ -141,7 +141,7 @@ impl Judge {
 
         for view in &mut views {
             self.rejoins.include(std::mem::take(&mut view.rejoin));
-            view.pending.update(self.pending.entry(view.member).or_default());
+            view.pending.update(self.pending.entry(view.member).or_default(), &self.model);
         }
 
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));

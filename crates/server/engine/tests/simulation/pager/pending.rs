@@ -7,15 +7,15 @@ use super::{ROUTED_ENDPOINTS, alert_ids, listings};
 use catalog::Catalog;
 use engine::Engine;
 use std::collections::BTreeSet;
-use test_support::specification::AlertId;
+use test_support::specification::{AlertId, Model};
 
 pub type Levels = BTreeSet<(AlertId, u8)>;
 
-/// What one look at a member shows.
+/// The unsent levels of a member at one tick.
 pub enum Pending {
     /// In the cluster, or in an isolation that has stopped its deliveries to rejoin. The member may be cut off next.
     Current(Levels),
-    /// The member is isolated and delivers. Only levels from before that count.
+    /// The member is isolated and delivers. Only levels from before the isolation count.
     Remaining(Levels),
     /// The member has restarted, and has not opened the data of its isolation yet.
     Unknown,
@@ -33,9 +33,13 @@ impl Pending {
         }
     }
 
-    pub fn update(&self, levels: &mut Levels) {
+    /// A level that has been held since it began has no notification, and thus is not pending.
+    pub fn update(&self, levels: &mut Levels, model: &Model) {
         match self {
-            Pending::Current(current) => levels.clone_from(current),
+            Pending::Current(current) => {
+                levels.retain(|level| current.contains(level));
+                levels.extend(current.iter().filter(|(id, _)| !model.is_held(*id)));
+            }
             Pending::Remaining(remaining) => levels.retain(|level| remaining.contains(level)),
             Pending::Unknown => {}
         }
