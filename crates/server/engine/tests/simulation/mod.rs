@@ -79,6 +79,7 @@ mod posts;
 mod power;
 mod rejoins;
 mod relays;
+mod removal;
 mod renewals;
 mod reports;
 mod scenes;

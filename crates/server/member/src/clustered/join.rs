@@ -360,16 +360,18 @@ impl Member {
         }
     }
 
+    /// Whether the catalog has this entry, whatever the member's status.
+    fn is_registered(&self, entry: &catalog::Member) -> bool {
+        self.catalog().member(entry.id).is_some_and(|known| {
+            let catalog::Member { joined, status, status_since, .. } = *known;
+            *known == catalog::Member { joined, status, status_since, ..entry.clone() }
+        })
+    }
+
     /// Updates this member's catalog entry if it is out of date.
     async fn announce(&self) {
         let member = self.catalog_entry();
-        let is_current = self.catalog().member(self.me()).is_some_and(|known| {
-            (&known.gossip, &known.rpc, &known.api) == (&member.gossip, &member.rpc, &member.api)
-                && (&known.version, &known.roles, &known.name)
-                    == (&member.version, &member.roles, &member.name)
-        });
-
-        if is_current {
+        if self.is_registered(&member) {
             self.check_removed().await;
             return;
         }
@@ -533,8 +535,8 @@ impl Member {
         }
 
         let uuid = newcomer.uuid.clone();
-        if self.status_of(newcomer.id) == Some(MemberStatus::Leaving) {
-            // It has lost its vote and asks whether it is removed. Registering it again would cancel the removal.
+        if self.is_registered(&newcomer) {
+            // Registering it again would mark it as alive, and cancel a removal that this catalog may not show yet.
             return JoinResponse::Welcome { cluster: cluster.id, uuid };
         }
 
