@@ -34,16 +34,8 @@ impl Cast {
         let scene = Scene::of(open_with(3, sync, isolated_after).await).await;
         let sick = scene.owner(1, TOPIC).await;
         let healthy = sick % 3 + 1;
-        let cast = Cast { scene, sick, healthy };
-        cast.hand_over(None, if role == ControlRole::Leader { sick } else { healthy }).await;
-        cast
-    }
-
-    async fn hand_over(&self, shard: Option<u32>, to: u64) {
-        until_async("the transfer", async || {
-            self.scene.on(to, async move |engine| engine.hand_over(shard, Some(name(to))).await).await.is_ok()
-        })
-        .await;
+        scene.hand_over(None, if role == ControlRole::Leader { sick } else { healthy }).await;
+        Cast { scene, sick, healthy }
     }
 
     async fn has_lost_duties(&self, member: u64) -> bool {
@@ -101,7 +93,7 @@ async fn hang_disk(role: ControlRole) {
     for sync in POLICIES {
         let cast = Cast::open(sync, Some(ISOLATED_AFTER), role).await;
         for shard in 0..SHARDS {
-            cast.hand_over(Some(shard), cast.sick).await;
+            cast.scene.hand_over(Some(shard), cast.sick).await;
         }
 
         cast.scene.client(cast.sick).set_disk_hung(true);

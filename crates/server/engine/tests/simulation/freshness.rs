@@ -226,13 +226,7 @@ fn a_former_leader_that_is_cut_off_does_not_doubt_the_deliveries_of_a_member_tha
         let mut scene = Scene::open(3).await;
         let owner = scene.owner(1, TOPIC).await;
         let leader = owner % 3 + 1;
-        until_async("the transfer", async || {
-            scene
-                .on(leader, async move |engine| engine.hand_over(None, Some(format!("m{leader}"))).await)
-                .await
-                .ok()
-        })
-        .await;
+        scene.hand_over(None, leader).await;
 
         scene.story.receivers.set_down(true);
         scene.write(leader, &["a"], CRITICAL).await;

@@ -153,7 +153,7 @@ async fn lead_control_group(member: &Client) {
     .await;
 }
 
-async fn propose(story: &Story, from: &Client, leader: &Client, command: Command) {
+pub async fn propose(story: &Story, from: &Client, leader: &Client, command: Command) {
     let topic = Topic { kind: kind::PROPOSE, group: 0 };
     story.cluster.net.carrier(from.id).call(leader.id, topic, command.encode().into(), LIMIT).await.unwrap();
 }

@@ -1,6 +1,6 @@
 //! A cluster whose alerts reach every kind of receiver, for scenes about notifications.
 
-use super::member::Client;
+use super::member::{Client, name};
 use super::scenes::open_with;
 use super::story::Story;
 use super::writers::write_lines;
@@ -59,6 +59,14 @@ impl Scene {
     pub async fn problems(&self, member: u64) -> String {
         let status = self.on(member, async |engine| engine.cluster_status().await).await;
         status.problems.into_iter().map(|problem| problem.what + "\n").collect()
+    }
+
+    /// Makes `to` the leader of a shard, or of the control group.
+    pub async fn hand_over(&self, shard: Option<u32>, to: u64) {
+        until_async("the transfer", async || {
+            self.on(to, async move |engine| engine.hand_over(shard, Some(name(to))).await).await.is_ok()
+        })
+        .await;
     }
 
     pub async fn kill(&mut self, member: u64) {

@@ -351,26 +351,45 @@ impl Member {
         }
 
         if self.is_seen(id) {
-            let status = catalog::MemberStatus::Leaving;
-            self.change(&Command::SetMemberStatus { id, status, now: self.clock().now() })
-                .await
-                .map_err(cluster_error)?;
-
-            let begun = Instant::now();
-            while self.is_assigned_shards(id) || (self.is_seen(id) && self.has_replicas(id).await) {
-                if begun.elapsed() >= LEAVE_TIMEOUT {
-                    return Err(ClusterError::Unavailable(format!(
-                        "{} still holds shards after {LEAVE_TIMEOUT:?}: see kapacitorctl shards; it is still leaving, run the command again",
-                        self.name_of(id)
-                    )));
-                }
-                tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
-            }
+            self.drain_member(id).await?;
         }
 
         self.change(&Command::RemoveMember { id, now: self.clock().now() }).await.map_err(cluster_error)?;
         self.network.forget(id);
         Ok(())
+    }
+
+    /// Marks a member as leaving, and waits until others hold its shards.
+    async fn drain_member(&self, id: MemberId) -> Result<(), ClusterError> {
+        let name = self.name_of(id);
+        if self.catalog().members().all(|member| member.id == id || member.is_witness()) {
+            return Err(ClusterError::Invalid(format!(
+                "only witnesses would remain, and they cannot take the shards of {name}: add another worker first"
+            )));
+        }
+
+        self.mark_leaving(id).await?;
+        let begun = Instant::now();
+        while self.is_assigned_shards(id) || (self.is_seen(id) && self.has_replicas(id).await) {
+            if begun.elapsed() >= LEAVE_TIMEOUT {
+                return Err(ClusterError::Unavailable(format!(
+                    "{name} still holds shards after {LEAVE_TIMEOUT:?}: see kapacitorctl shards; it is still leaving, run the command again"
+                )));
+            }
+            tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
+
+            // The member may have announced a new address or version, or the leader may have seen it fail or return.
+            if self.status_of(id).is_some_and(|status| status != catalog::MemberStatus::Leaving) {
+                self.mark_leaving(id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn mark_leaving(&self, id: MemberId) -> Result<(), ClusterError> {
+        let status = catalog::MemberStatus::Leaving;
+        let command = Command::SetMemberStatus { id, status, now: self.clock().now() };
+        self.change(&command).await.map(drop).map_err(cluster_error)
     }
 
     fn is_assigned_shards(&self, id: MemberId) -> bool {

@@ -253,7 +253,7 @@ fn move_replicas(
         return;
     };
     let wanted: BTreeSet<MemberId> = place.replicas.iter().copied().collect();
-    if wanted.is_empty() || (is_placed(status, &wanted) && place.voters == place.replicas) {
+    if (is_placed(status, &wanted) && place.voters == place.replicas) || !member.sees_majority(&wanted) {
         return;
     }
 

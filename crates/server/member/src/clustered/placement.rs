@@ -2,6 +2,7 @@
 //! voters of the control group.
 
 use super::Member;
+use super::health::has_majority;
 use catalog::{Command, MemberStatus};
 use cluster::MemberId;
 use cluster::placement::{self, Candidate, Place};
@@ -121,6 +122,11 @@ impl Member {
         (!current.is_empty()).then(place)
     }
 
+    /// Whether a group would have quorum with these voters. A change to others could neither complete nor be undone.
+    pub(super) fn sees_majority(&self, voters: &BTreeSet<MemberId>) -> bool {
+        has_majority(voters, |id| self.is_seen(id))
+    }
+
     async fn choose_voters(&self, status: &Status) -> Result<(), Failure> {
         let wanted = self.wanted_voters(status);
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
@@ -132,7 +138,7 @@ impl Member {
             tracing::info!(member = self.name_of(id), "a member has caught up with the control group");
         }
 
-        if !wanted.is_empty()
+        if self.sees_majority(&wanted)
             && !status.has_voters(&wanted)
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
         {
