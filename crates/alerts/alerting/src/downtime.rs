@@ -36,6 +36,11 @@ impl Alerting {
         self.downtime = Some(downtime);
     }
 
+    /// When the last holds of the alerts of tasks end. `None` if this member has found no downtime.
+    pub fn confirmation_deadline(&self) -> Option<Time> {
+        self.downtime.map(|downtime| downtime.ended + CONFIRMATION_TIMEOUT)
+    }
+
     /// By when Prometheus has renewed the alerts that still fire. Those that they inhibit may be reported sooner.
     pub(crate) fn renewal_deadline(&self) -> Option<Time> {
         self.downtime.map(|downtime| downtime.ended + RESEND_INTERVAL_MAX)

@@ -132,6 +132,8 @@ counted! {
         RepeatAfterRename,
         /// An acknowledged point was lost in a blackout with `sync = interval`. If it is written again, so is its event.
         UnflushedPointLost,
+        /// Pages wait as after downtime, because a member has dated an alert by a clock that was far behind.
+        HeldAfterWrongClock,
     }
 }
 

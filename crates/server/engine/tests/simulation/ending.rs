@@ -1,6 +1,6 @@
 //! The end of a story: ends all faults, and checks the results.
 
-use super::coverage::Path;
+use super::coverage::{Excuse, Path};
 use super::member::{Client, name};
 use super::oracle::{Evidence, Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
@@ -93,7 +93,23 @@ impl Story {
             pager.stop().await?;
         }
         self.outlast_small_skews().await;
+        self.outlast_holds_after_wrong_clock().await;
         Ok(())
+    }
+
+    /// Waits until the holds after an apparent downtime time out. The simulated points are too old to end them sooner.
+    async fn outlast_holds_after_wrong_clock(&self) {
+        if !self.members.iter().any(|member| member.has_started_behind) {
+            return;
+        }
+
+        let deadline_of =
+            |client: &Client| client.peek(|engine| engine.catalog().alerting().confirmation_deadline())?;
+        let deadline = self.clients.lock().iter().filter_map(deadline_of).max();
+        if let Some(remaining) = deadline.and_then(|at| u64::try_from(at - engine::clock::wall()).ok()) {
+            Excuse::HeldAfterWrongClock.count();
+            tokio::time::sleep(Duration::from_nanos(remaining)).await;
+        }
     }
 
     /// Every member must accept writes again and end its isolation within [`RECOVERY_MAX`].

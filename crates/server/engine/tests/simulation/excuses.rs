@@ -29,6 +29,9 @@ impl Excuse {
             Excuse::UnflushedPointLost => {
                 (GUARANTEES, "Power failure of a single server, or of most members of a cluster")
             }
+            Excuse::HeldAfterWrongClock => {
+                (GUARANTEES, "A member that starts with its clock that far behind")
+            }
         }
     }
 
@@ -54,6 +57,7 @@ impl Excuse {
                 Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
             }
             Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
+            Excuse::HeldAfterWrongClock => Fault::ClockJump.times() > 0,
         }
     }
 }

@@ -28,6 +28,9 @@ const TIMING: Timing = Timing {
     commit_notice_delay: Duration::from_millis(10),
 };
 
+/// The manual's delay of a page that counts as downtime, in nanoseconds.
+const OVERDUE_AFTER: i64 = 600_000_000_000;
+
 /// Settings and network, shared by all members of a simulated cluster.
 #[derive(Clone)]
 pub struct Cluster {
@@ -63,6 +66,8 @@ pub struct Member {
     pub life: Option<Life>,
     /// Nanoseconds by which its clock is wrong.
     pub clock_offset: i64,
+    /// It has once started with its clock behind by [`OVERDUE_AFTER`] or more.
+    pub has_started_behind: bool,
     dir: TempDir,
     cluster: Cluster,
 }
@@ -168,7 +173,15 @@ pub fn name(id: MemberId) -> String {
 impl Member {
     pub fn new(id: MemberId, cluster: &Cluster) -> Member {
         let dir = tempfile::tempdir().expect("a directory");
-        Member { id, home: id % REPLACED, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
+        Member {
+            id,
+            home: id % REPLACED,
+            life: None,
+            clock_offset: 0,
+            has_started_behind: false,
+            dir,
+            cluster: cluster.clone(),
+        }
     }
 
     /// Takes effect at the next start.
@@ -185,6 +198,8 @@ impl Member {
         if self.life.is_some() {
             return Ok(());
         }
+
+        self.has_started_behind |= self.clock_offset <= -OVERDUE_AFTER;
 
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name(name(self.id)).enable_all();
