@@ -45,6 +45,7 @@ mod sender;
 mod serve;
 mod shards;
 mod unsent;
+mod voters;
 
 pub use machine::is_clustered;
 

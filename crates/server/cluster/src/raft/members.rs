@@ -158,26 +158,35 @@ impl Group {
         }
     }
 
+    /// On a leader: the members that have responded within an election timeout, and this one.
+    pub fn responsive(&self) -> BTreeSet<MemberId> {
+        let silence_max = self.timing().election.start;
+        let watch = self.raft().metrics();
+        let metrics = watch.borrow_watched();
+
+        let heartbeats = metrics.heartbeat.iter().flatten();
+        let recent = heartbeats.filter(|(_, last)| last.is_some_and(|last| last.elapsed() < silence_max));
+        recent.map(|(id, _)| *id).chain([self.me()]).collect()
+    }
+
     /// Waits until a follower has responded recently and lacks little of the log.
     async fn wait_until_caught_up(&self, to: MemberId) -> Result<(), Error> {
-        let silence_max = self.timing().election.start;
         let mut watch = self.raft().metrics();
         loop {
-            {
+            let lag = {
                 let metrics = watch.borrow_and_update();
-                let (Some(followers), Some(heartbeats)) = (&metrics.replication, &metrics.heartbeat) else {
+                let Some(followers) = &metrics.replication else {
                     return Err(self.not_leader_error());
                 };
 
                 let matched = followers.get(&to).copied().flatten().map_or(0, |id| id.index() + 1);
                 let last = metrics.last_log_index.map_or(0, |index| index + 1);
-                let last_response = heartbeats.get(&to).copied().flatten();
-                let recent = last_response.is_some_and(|last_response| last_response.elapsed() < silence_max);
-                if recent && last.saturating_sub(matched) <= HANDOVER_LAG_MAX {
-                    return Ok(());
-                }
-            }
+                last.saturating_sub(matched)
+            };
 
+            if lag <= HANDOVER_LAG_MAX && self.responsive().contains(&to) {
+                return Ok(());
+            }
             watch.changed().await.map_err(|_| self.stopped_error())?;
         }
     }

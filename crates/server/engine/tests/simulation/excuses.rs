@@ -57,7 +57,7 @@ impl Excuse {
                 Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
             }
             Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
-            Excuse::HeldAfterWrongClock => Fault::ClockJump.times() > 0,
+            Excuse::HeldAfterWrongClock => Fault::Blackout.times() + Fault::PartialBlackout.times() > 0,
         }
     }
 }

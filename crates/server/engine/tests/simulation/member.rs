@@ -41,6 +41,8 @@ pub struct Cluster {
     pub flush_time: Duration,
     /// Members that bootstrap the cluster together. Later ones join it. A single one is standalone.
     pub initial_members: u64,
+    /// Replicas of each shard.
+    pub replication: u32,
     /// Time that a member may be down before its shards move.
     pub replace_after: Duration,
     /// How often each shard is asked for a checkpoint.
@@ -405,7 +407,7 @@ impl Member {
                 0
             },
             secret: String::new(),
-            replication: 3,
+            replication: self.cluster.replication,
             rpc_bind: address.clone(),
             rpc_advertise: address.clone(),
             tls: None,

@@ -12,9 +12,6 @@ use engine::status::{GroupView, Role};
 use std::time::{Duration, Instant};
 use test_support::LIMIT;
 
-/// Voters of a shard.
-const REPLICAS: usize = 3;
-
 /// Longest time from the return of the power to the next failure that belongs to it, in milliseconds.
 const FLICKER_MAX: u64 = 60;
 
@@ -183,7 +180,7 @@ impl Story {
 
         while begun.elapsed() < LIMIT {
             self.end_removed().await;
-            let voters = self.clients.lock().len().min(REPLICAS);
+            let voters = self.clients.lock().len().min(self.cluster.replication as usize);
             let groups = self.groups().await;
             let has_caught_up = |(shard, group): &(u32, GroupView)| {
                 group.leader.is_some()

@@ -47,6 +47,7 @@ pub fn cluster(initial_members: u64, sync: Sync, isolate_after: Option<Duration>
         sync,
         flush_time: Duration::ZERO,
         initial_members,
+        replication: 3,
         replace_after: Duration::from_secs(300),
         checkpoint_interval: Duration::from_millis(100),
         isolate_after,

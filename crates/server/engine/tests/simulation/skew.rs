@@ -87,14 +87,14 @@ async fn wait_for_comparison(scene: &Scene, member: u64) {
 #[test]
 fn a_member_that_boots_with_a_wrong_clock_takes_the_time_of_the_others() {
     super::scene(async || {
-        for members in [2, 3] {
+        for (members, error) in [(2, 2 * HOUR), (3, 2 * HOUR), (3, -2 * HOUR)] {
             let mut scene = Scene::open_with(members, None).await;
             scene.on(1, async |engine| engine.put_silence(silence("quiet"), None).await).await.unwrap();
             scene.write(1, &["quiet"], CRITICAL).await;
 
             wait_for_comparison(&scene, 1).await;
             scene.kill(2).await;
-            scene.story.members[1].set_clock(2 * HOUR);
+            scene.story.members[1].set_clock(error);
             scene.start(2).await;
             scene.write(2, &["quiet", "a"], CRITICAL).await;
             scene.wait_for(&["a"], CRITICAL).await;

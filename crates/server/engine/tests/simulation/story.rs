@@ -78,6 +78,7 @@ impl Story {
             },
             flush_time: Duration::from_millis([0, 1, 20][hardware.below(3) as usize]),
             initial_members: if seed % 4 == 3 { 1 } else { 3 },
+            replication: 3,
             replace_after: Duration::from_secs(if chance.one_in(2) { 2 } else { 300 }),
             checkpoint_interval: Duration::from_millis(20 + hardware.below(200)),
             isolate_after: (seed % 4 == 1 || is_scattered)

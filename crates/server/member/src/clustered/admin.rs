@@ -359,21 +359,24 @@ impl Member {
         Ok(())
     }
 
-    /// Marks a member as leaving, and waits until others hold its shards.
+    /// Marks a member as leaving, and waits until others hold its shards and its votes.
     async fn drain_member(&self, id: MemberId) -> Result<(), ClusterError> {
         let name = self.name_of(id);
-        if self.catalog().members().all(|member| member.id == id || member.is_witness()) {
+        let can_take_over = |member: &catalog::Member| {
+            member.id != id && member.status == catalog::MemberStatus::Alive && !member.is_witness()
+        };
+        if !self.catalog().members().any(can_take_over) {
             return Err(ClusterError::Invalid(format!(
-                "only witnesses would remain, and they cannot take the shards of {name}: add another worker first"
+                "no other worker runs that could take over from {name}: start or add one first"
             )));
         }
 
         self.mark_leaving(id).await?;
         let begun = Instant::now();
-        while self.is_assigned_shards(id) || (self.is_seen(id) && self.has_replicas(id).await) {
+        while self.is_needed(id).await {
             if begun.elapsed() >= LEAVE_TIMEOUT {
                 return Err(ClusterError::Unavailable(format!(
-                    "{name} still holds shards after {LEAVE_TIMEOUT:?}: see kapacitorctl shards; it is still leaving, run the command again"
+                    "{name} still holds shards or votes after {LEAVE_TIMEOUT:?}: see kapacitorctl status, and start any member that is down; it is still leaving, run the command again"
                 )));
             }
             tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
@@ -390,6 +393,18 @@ impl Member {
         let status = catalog::MemberStatus::Leaving;
         let command = Command::SetMemberStatus { id, status, now: self.clock().now() };
         self.change(&command).await.map(drop).map_err(cluster_error)
+    }
+
+    async fn is_needed(&self, id: MemberId) -> bool {
+        let votes = self.control.status().voters.contains(&id);
+        self.is_assigned_shards(id) || (self.is_seen(id) && (votes || self.has_replicas(id).await))
+    }
+
+    /// The members that still run while they are being removed.
+    pub(super) fn leaving(&self) -> BTreeSet<String> {
+        let catalog = self.catalog();
+        let leaving = catalog.members().filter(|member| member.status == catalog::MemberStatus::Leaving);
+        leaving.filter(|member| self.is_seen(member.id)).map(|member| member.uuid.clone()).collect()
     }
 
     fn is_assigned_shards(&self, id: MemberId) -> bool {

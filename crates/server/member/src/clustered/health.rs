@@ -234,6 +234,7 @@ impl Member {
             lost_shards,
             stalled: self.catalog().stalled().iter().map(|id| self.uuid_of(*id)).collect(),
             returned_empty: self.returned_empty(),
+            leaving: self.leaving(),
             awaited_upgrade: self.awaited_upgrade(),
             ..Details::default()
         };

@@ -3,6 +3,7 @@
 
 use super::Member;
 use super::replica::GroupReplica;
+use super::voters::{successor, would_have_quorum};
 use crate::supervisor;
 use crate::wire::Order;
 use catalog::{Command, MemberStatus, ShardPlace};
@@ -253,7 +254,7 @@ fn move_replicas(
         return;
     };
     let wanted: BTreeSet<MemberId> = place.replicas.iter().copied().collect();
-    if (is_placed(status, &wanted) && place.voters == place.replicas) || !member.sees_majority(&wanted) {
+    if wanted.is_empty() || (is_placed(status, &wanted) && place.voters == place.replicas) {
         return;
     }
 
@@ -289,14 +290,13 @@ async fn change_voters(
         tracing::info!(shard = replica.shard, member = member.name_of(id), "a new replica has caught up");
     }
 
+    if !would_have_quorum(&replica.group, wanted) {
+        return Ok(());
+    }
+
     // A departing leader transfers leadership first; its successor completes the change.
     if !wanted.contains(&member.me()) {
-        let remaining = || wanted.intersection(voters);
-        let next = remaining()
-            .find(|id| member.is_seen(**id))
-            .or_else(|| remaining().next())
-            .or_else(|| wanted.first());
-        let Some(&next) = next else { return Ok(()) };
+        let Some(next) = successor(&replica.group, wanted) else { return Ok(()) };
         if !voters.contains(&next) {
             let both = wanted.union(voters).copied().collect();
             replica.group.set_voters(both).await.map_err(Failure::transient)?;

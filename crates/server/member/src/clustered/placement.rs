@@ -2,7 +2,7 @@
 //! voters of the control group.
 
 use super::Member;
-use super::health::has_majority;
+use super::voters::{successor, would_have_quorum};
 use catalog::{Command, MemberStatus};
 use cluster::MemberId;
 use cluster::placement::{self, Candidate, Place};
@@ -122,11 +122,6 @@ impl Member {
         (!current.is_empty()).then(place)
     }
 
-    /// Whether a group would have quorum with these voters. A change to others could neither complete nor be undone.
-    pub(super) fn sees_majority(&self, voters: &BTreeSet<MemberId>) -> bool {
-        has_majority(voters, |id| self.is_seen(id))
-    }
-
     async fn choose_voters(&self, status: &Status) -> Result<(), Failure> {
         let wanted = self.wanted_voters(status);
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
@@ -138,14 +133,14 @@ impl Member {
             tracing::info!(member = self.name_of(id), "a member has caught up with the control group");
         }
 
-        if self.sees_majority(&wanted)
+        if would_have_quorum(&self.control, &wanted)
             && !status.has_voters(&wanted)
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
         {
             if !wanted.contains(&self.me()) {
                 // The next leader removes this member. It must be a voter first.
-                let next = wanted.iter().find(|id| status.voters.contains(id));
-                let Some(&next) = next else {
+                let Some(next) = successor(&self.control, &wanted).filter(|id| status.voters.contains(id))
+                else {
                     let both = wanted.union(&status.voters).copied().collect();
                     return self.control.set_voters(both).await.map_err(Failure::transient);
                 };

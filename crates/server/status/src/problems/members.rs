@@ -56,6 +56,11 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
         let subject = Subject::MemberDown(name.to_owned());
         let problem = match member.status {
             MemberStatus::Down => critical(subject, format!("{name} has been down{since}{holds}"), advice),
+            MemberStatus::Left if status.details.leaving.contains(&member.id) => {
+                let advice =
+                    format!("keep it running until this completes: kapacitorctl member remove {}", member.id);
+                warning(format!("{name} is being removed{holds}"), advice).about(subject)
+            }
             MemberStatus::Left => {
                 warning(format!("{name} has been stopped{since}{holds}"), advice).about(subject)
             }
