@@ -158,9 +158,12 @@ impl Group {
         }
     }
 
-    /// On a leader: the members that have responded within an election timeout, and this one.
+    /// On a leader: the members that have responded within the longest election timeout, and this one.
     pub fn responsive(&self) -> BTreeSet<MemberId> {
-        let silence_max = self.timing().election.start;
+        self.responded_within(self.timing().election.end)
+    }
+
+    fn responded_within(&self, silence_max: Duration) -> BTreeSet<MemberId> {
         let watch = self.raft().metrics();
         let metrics = watch.borrow_watched();
 
@@ -184,7 +187,7 @@ impl Group {
                 last.saturating_sub(matched)
             };
 
-            if lag <= HANDOVER_LAG_MAX && self.responsive().contains(&to) {
+            if lag <= HANDOVER_LAG_MAX && self.responded_within(self.timing().election.start).contains(&to) {
                 return Ok(());
             }
             watch.changed().await.map_err(|_| self.stopped_error())?;

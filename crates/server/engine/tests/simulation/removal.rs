@@ -180,6 +180,18 @@ fn a_leaving_leader_hands_over_to_a_member_that_runs() {
 }
 
 #[test]
+fn voters_change_over_the_slowest_supported_links() {
+    super::scene(async || {
+        let scene = open(workers(3), 1).await;
+        scene.story.cluster.net.set_latency(Duration::from_millis(150));
+        sleep(WATCH_TIME).await;
+
+        scene.client(2).remove_member(1).await.expect("it runs").expect("the removal completes");
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn the_last_running_worker_is_not_removed() {
     super::scene(async || {
         let mut scene = open(with_witness(), 1).await;
