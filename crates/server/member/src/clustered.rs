@@ -373,11 +373,9 @@ impl Member {
         }
 
         let behind = |id: &MemberId| std::cmp::Reverse(status.followers.get(id).copied().flatten());
-        let can_lead = |id: &MemberId| {
-            let is_witness = self.catalog().member(*id).is_some_and(catalog::Member::is_witness);
-            *id != self.me() && self.is_seen(*id) && !is_witness && self.is_fit_to_lead(*id)
-        };
-        let mut others: Vec<MemberId> = status.voters.iter().copied().filter(can_lead).collect();
+        let is_candidate =
+            |id: &MemberId| *id != self.me() && self.is_seen(*id) && self.would_keep_leading(*id);
+        let mut others: Vec<MemberId> = status.voters.iter().copied().filter(is_candidate).collect();
         others.sort_by_key(behind);
 
         for to in others {

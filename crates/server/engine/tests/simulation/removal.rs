@@ -16,6 +16,8 @@ use tokio::time::sleep;
 /// Simulated time in which nothing must go wrong. Voters would change in it, and a member without a leader asks its peers.
 const WATCH_TIME: Duration = Duration::from_secs(10);
 
+const WITNESS: u64 = 2;
+
 /// The entry of the member `id` in the catalog of `client`.
 fn entry(client: &Client, id: u64) -> catalog::Member {
     client.peek(|engine| engine.catalog().member(id).cloned()).flatten().expect("a member")
@@ -43,14 +45,14 @@ fn workers(count: u64) -> Cluster {
     cluster(count, Sync::Always, None)
 }
 
-/// Two workers, and a witness that holds no replicas.
-fn with_witness() -> Cluster {
+/// The workers 1 and 3, and a witness. It holds replicas only if each shard has more than two.
+fn with_witness(replication: u32) -> Cluster {
     let tune = |options: &mut Options| {
-        if let Some(witness) = options.cluster.as_mut().filter(|member| member.name == name(3)) {
+        if let Some(witness) = options.cluster.as_mut().filter(|member| member.name == name(WITNESS)) {
             witness.roles = vec![catalog::WITNESS.to_owned()];
         }
     };
-    Cluster { replication: 2, tune, ..workers(3) }
+    Cluster { replication, tune, ..workers(3) }
 }
 
 #[test]
@@ -137,7 +139,7 @@ fn a_member_keeps_its_votes_while_the_others_need_them() {
 
 #[test]
 fn a_member_without_replicas_keeps_its_vote_while_the_others_need_it() {
-    super::scene(async || remove_during_failure(open(with_witness(), 1).await, 3, 2).await);
+    super::scene(async || remove_during_failure(open(with_witness(2), 1).await, WITNESS, 3).await);
 }
 
 #[test]
@@ -180,6 +182,18 @@ fn a_leaving_leader_hands_over_to_a_member_that_runs() {
 }
 
 #[test]
+fn a_leaving_leader_hands_over_to_a_worker_instead_of_a_witness() {
+    super::scene(async || {
+        for replication in [2, 3] {
+            let scene = open(with_witness(replication), 1).await;
+            let removed = scene.on(3, async |engine| engine.remove_member(name(1)).await).await;
+            removed.expect("the removal completes");
+            scene.story.close().await;
+        }
+    });
+}
+
+#[test]
 fn voters_change_over_the_slowest_supported_links() {
     super::scene(async || {
         let scene = open(workers(3), 1).await;
@@ -194,10 +208,10 @@ fn voters_change_over_the_slowest_supported_links() {
 #[test]
 fn the_last_running_worker_is_not_removed() {
     super::scene(async || {
-        let mut scene = open(with_witness(), 1).await;
-        scene.kill(2).await;
+        let mut scene = open(with_witness(2), 1).await;
+        scene.kill(3).await;
         let worker = scene.client(1);
-        until("the failure", || entry(&worker, 2).status == MemberStatus::Down).await;
+        until("the failure", || entry(&worker, 3).status == MemberStatus::Down).await;
 
         let refusal = scene.on(1, async |engine| engine.remove_member(name(1)).await).await.unwrap_err();
         assert!(refusal.to_string().contains("no other worker runs"), "{refusal}");

@@ -167,6 +167,12 @@ impl Member {
         !self.is_stalled(id) && self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
+    /// A witness or an unfit member would transfer the leadership again, possibly back to the last leader.
+    pub(super) fn would_keep_leading(&self, id: MemberId) -> bool {
+        let is_witness = self.catalog().member(id).is_some_and(catalog::Member::is_witness);
+        !is_witness && self.is_fit_to_lead(id)
+    }
+
     /// Whether the member has reported that it could serve the shard immediately.
     pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
         !self.is_stalled(id)

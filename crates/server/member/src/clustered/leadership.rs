@@ -3,7 +3,7 @@
 
 use super::Member;
 use super::replica::GroupReplica;
-use super::voters::{successor, would_have_quorum};
+use super::voters::{prepare_successor, would_have_quorum};
 use crate::supervisor;
 use crate::wire::Order;
 use catalog::{Command, MemberStatus, ShardPlace};
@@ -296,12 +296,7 @@ async fn change_voters(
 
     // A departing leader transfers leadership first; its successor completes the change.
     if !wanted.contains(&member.me()) {
-        let Some(next) = successor(&replica.group, wanted) else { return Ok(()) };
-        if !voters.contains(&next) {
-            let both = wanted.union(voters).copied().collect();
-            replica.group.set_voters(both).await.map_err(Failure::transient)?;
-        }
-
+        let next = prepare_successor(member, &replica.group, wanted).await?;
         member.checkpoint_posts(replica).await;
         return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(Failure::transient);
     }

@@ -2,7 +2,7 @@
 //! voters of the control group.
 
 use super::Member;
-use super::voters::{successor, would_have_quorum};
+use super::voters::{prepare_successor, would_have_quorum};
 use catalog::{Command, MemberStatus};
 use cluster::MemberId;
 use cluster::placement::{self, Candidate, Place};
@@ -138,12 +138,8 @@ impl Member {
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
         {
             if !wanted.contains(&self.me()) {
-                // The next leader removes this member. It must be a voter first.
-                let Some(next) = successor(&self.control, &wanted).filter(|id| status.voters.contains(id))
-                else {
-                    let both = wanted.union(&status.voters).copied().collect();
-                    return self.control.set_voters(both).await.map_err(Failure::transient);
-                };
+                // The next leader removes this member.
+                let next = prepare_successor(self, &self.control, &wanted).await?;
                 return self.control.hand_over(next, CATCH_UP_TIMEOUT).await.map_err(Failure::transient);
             }
 
