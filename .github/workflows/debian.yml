@@ -25,7 +25,7 @@ defaults:
     shell: bash
 
 env:
-  IMAGE: rust:1.95.0-bookworm
+  IMAGE: rust:1.100.1-bookworm
 
 jobs:
   run:

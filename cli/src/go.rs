@@ -1,7 +1,7 @@
 //! Values as Go prints them: floats and times.
 
 use jiff::tz::{Offset, TimeZone};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 
 /// A float as `%v` prints it: shortest digits, an exponent for very small and very large ones.
 pub fn float(value: f64) -> String {
@@ -33,7 +33,7 @@ pub fn rfc822(text: &str) -> String {
         return text.to_owned();
     };
     let (offset, name) = given_offset(text);
-    let zoned = time.to_zoned(TimeZone::fixed(offset));
+    let zoned = time.to_zoned_datetime(TimeZone::fixed(offset));
     format_rfc822(&zoned, &name)
 }
 
@@ -43,10 +43,10 @@ pub fn rfc822_in(text: &str, zone: &TimeZone) -> String {
         return text.to_owned();
     };
     let name = zone.to_offset_info(time).abbreviation().to_owned();
-    format_rfc822(&time.to_zoned(zone.clone()), &name)
+    format_rfc822(&time.to_zoned_datetime(zone.clone()), &name)
 }
 
-fn format_rfc822(time: &Zoned, zone: &str) -> String {
+fn format_rfc822(time: &ZonedDateTime, zone: &str) -> String {
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let month = MONTHS[usize::from(time.month().unsigned_abs()).clamp(1, 12) - 1];

@@ -21,12 +21,12 @@ pub fn by_name() -> ! {
 }
 
 fn kapacitor() -> ! {
-    install_tls_provider();
+    http_client::install_crypto_provider();
     exit(crate::kapacitor(&arguments(), &Surroundings::of_process(), &mut stdout(), &mut stderr()))
 }
 
 pub fn kapacitorctl() -> ! {
-    install_tls_provider();
+    http_client::install_crypto_provider();
     exit(crate::kapacitorctl(&arguments(), &Surroundings::of_process(), &mut stdout(), &mut stderr()))
 }
 
@@ -34,11 +34,6 @@ pub fn tickfmt() -> ! {
     let color = Surroundings::of_process().color;
     let mut input = || files::read_input(stdin());
     exit(crate::tickfmt(&arguments(), color, &mut input, &mut stdout(), &mut stderr()))
-}
-
-fn install_tls_provider() {
-    // Cannot fail: no provider is installed yet.
-    let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
 fn arguments() -> Vec<String> {

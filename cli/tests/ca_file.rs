@@ -27,10 +27,11 @@ fn openssl(directory: &Path, name: &str, options: &[&str]) -> Option<PathBuf> {
 
 /// Starts an HTTPS server that has no users, and returns its URL.
 fn serve(cert: &Path) -> String {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let key = PrivateKeyDer::from_pem_file(cert.with_extension("key")).expect("a key");
     let chain = vec![CertificateDer::from_pem_file(cert).expect("a certificate")];
-    let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key);
+    let builder = ServerConfig::builder_with_provider(Arc::new(http_client::crypto_provider()));
+    let builder = builder.with_safe_default_protocol_versions().expect("versions");
+    let config = builder.with_no_client_auth().with_single_cert(chain, key);
     let config = Arc::new(config.expect("a valid pair"));
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();

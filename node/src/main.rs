@@ -19,8 +19,7 @@ mod signals;
 use std::io::Write;
 
 fn main() -> ! {
-    // Fails only when a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    http_client::install_crypto_provider();
     let args: Vec<String> = std::env::args().skip(1).collect();
     let result = commands::main(&args);
     if let Err(error) = &result {

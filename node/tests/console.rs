@@ -88,7 +88,7 @@ type Result<T = ()> = WebDriverResult<T>;
 impl Browser {
     async fn start(driver: &Driver, site: &Site) -> Browser {
         // The client of the driver speaks no TLS here, but cannot be made without a provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        http_client::install_crypto_provider();
         let mut wanted = DesiredCapabilities::chrome();
         for argument in
             ["--headless=new", "--no-sandbox", "--disable-dev-shm-usage", "--hide-scrollbars", "--lang=en-GB"]

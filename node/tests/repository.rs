@@ -31,7 +31,7 @@ const PURE: &str = "gofmt status model line inputs tick lambda influxql template
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.
-const IMPURE: &str = "std::fs std::net std::thread std::env std::process Instant SystemTime rand:: tokio Timestamp::now Zoned::now TimeZone::system";
+const IMPURE: &str = "std::fs std::net std::thread std::env std::process Instant SystemTime rand:: tokio Timestamp::now ZonedDateTime::now TimeZone::system";
 
 /// Blank lines are not counted, so that the limit does not reward dense code.
 const LINES_MAX: usize = 700;

@@ -71,7 +71,7 @@ fi
 
 missing="$(missing "")"
 if ! command -v cargo >/dev/null 2>&1; then
-    echo "There is no cargo: install a Rust toolchain (1.93 or newer) from your distribution or with rustup, then try again." >&2
+    echo "There is no cargo: install a Rust toolchain (1.100 or newer), for example with rustup, then try again." >&2
     exit 1
 fi
 mode="${1:-build}"
@@ -116,8 +116,6 @@ if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     [ -x /usr/sbin/collectd ] || wanted="$wanted collectd-core"
     command -v chromium >/dev/null 2>&1 || wanted="$wanted chromium"
     command -v chromedriver >/dev/null 2>&1 || wanted="$wanted chromium-driver"
-    command -v node >/dev/null 2>&1 || wanted="$wanted nodejs"
-    command -v npm >/dev/null 2>&1 || wanted="$wanted npm"
     command -v prometheus >/dev/null 2>&1 || wanted="$wanted prometheus"
     command -v prometheus-node-exporter >/dev/null 2>&1 || wanted="$wanted prometheus-node-exporter"
 fi
@@ -143,13 +141,16 @@ install_python_packages() {
         echo "Tests that need the Python packages python-hcl2, grpcio, opentelemetry-exporter-otlp-proto-grpc, schemathesis and pygls are skipped." >&2
 }
 
-# Installs the OpenID provider of node/tests/console/login.rs. Version 9 needs a newer Node.js than Debian has.
+# Installs the OpenID provider of node/tests/console/login.rs, and a link to the Node.js that runs it. Debian's is too old.
 install_oidc_provider() {
-    version=8.8.1
+    version=9.17.0
     folder="$HOME/.cache/farad/oidc-provider-$version"
+    nodejs="$(python3 -B "$tool" --install nodejs)" || return
+
     [ -f "$folder/node_modules/oidc-provider/package.json" ] ||
-        npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$folder" "oidc-provider@$version" ||
-        echo "Tests that need npm's oidc-provider are skipped." >&2
+        PATH="$nodejs:$PATH" npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$folder" "oidc-provider@$version" ||
+        return
+    ln -sf "$nodejs/node" "$folder/node"
 }
 
 # Ends the script when all packages of the system are there.
@@ -163,12 +164,12 @@ finish() {
         release) python3 -B "$tool" --install gcc kubernetes-helm >/dev/null ;;
         test)
             install_python_packages
-            install_oidc_provider
+            install_oidc_provider || echo "Tests that need npm's oidc-provider are skipped." >&2
             python3 -B "$tool" --install kubernetes-helm >/dev/null || echo "Tests that need Helm are skipped." >&2
             ;;
         test-all)
             install_python_packages
-            install_oidc_provider
+            install_oidc_provider || echo "Tests that need npm's oidc-provider are skipped." >&2
             for name in etcd kubernetes-client kubernetes-helm kubernetes-server moto terraform terraform-provider-aws; do
                 python3 -B "$tool" --install "$name" >/dev/null || echo "Tests that need $name are skipped." >&2
             done

@@ -18,9 +18,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-FROM_PYPI = {"ruff": "0.17.8", "mypy": "2.5.0", "py-rattler": "0.28.0", "moto": "5.2.7"}
+FROM_PYPI = {"ruff": "0.17.9", "mypy": "2.5.0", "py-rattler": "0.30.2", "moto": "5.2.7"}
 PYPI_EXTRAS = {"moto": "[server]"}
-# Native programs that Debian lacks. These builds need neither Node.js nor minutes of compiling.
+# Native programs that Debian lacks, or has in too old a version. These builds need no compiling.
 FROM_CONDA_FORGE = {
     "actionlint": "1.7.12",
     "biome": "2.4.10",
@@ -30,6 +30,7 @@ FROM_CONDA_FORGE = {
     "kubernetes-client": "1.34.3",
     "kubernetes-helm": "4.2.0",
     "kubernetes-server": "1.34.3",
+    "nodejs": "26.10.0",
     "rocksdb": "11.8.1",
     "terraform": "1.15.5",
     "terraform-provider-aws": "6.46.0",

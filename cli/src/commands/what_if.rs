@@ -149,7 +149,7 @@ fn timestamp(time: i64) -> Timestamp {
 
 /// `CRITICAL 2026-12-24 18:00:00 for 5m`.
 fn in_text(episode: &Episode, zone: &TimeZone) -> String {
-    let from = timestamp(episode.from).to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S");
+    let from = timestamp(episode.from).to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S");
     let length = match episode.to {
         None => "to the end".to_owned(),
         Some(to) => {

@@ -70,7 +70,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         Some((task, matchers)) => (Some(task.as_str()), matchers),
     };
 
-    let at = given.all("at").last().map(|text| past_time(text, &Timestamp::now().to_zoned(zone.clone())));
+    let at =
+        given.all("at").last().map(|text| past_time(text, &Timestamp::now().to_zoned_datetime(zone.clone())));
     let at = at.transpose().map_err(Failure::Arguments)?.map(|at| at.to_string()).unwrap_or_default();
     let mut query = Vec::from_iter(task.map(|task| ("task", task)));
     query.push(("at", &at));

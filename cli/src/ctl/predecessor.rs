@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn an_id_with_a_slash_is_found_in_the_list() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        http_client::install_crypto_provider();
         let server = Server::start(|request| {
             if request.target().ends_with("/t/events") {
                 Response::new(200, &[], json!({"events": [{"id": "cpu/a"}, {"id": "cpu/b"}]}).to_string())
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn the_servers_own_filter_is_not_used() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        http_client::install_crypto_provider();
         let event = |level: &str| json!({"id": level, "state": {"level": level}});
         let server = Server::start(move |request| {
             let body = match request.target() {

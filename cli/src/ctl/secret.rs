@@ -19,7 +19,7 @@ pub(super) const SECRET: Command = Command {
 fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let mut bytes = [0; 32];
-    let random = rustls::crypto::ring::default_provider().secure_random.fill(&mut bytes);
+    let random = http_client::crypto_provider().secure_random.fill(&mut bytes);
     random
         .map_err(|_| Failure::Failed("the operating system's random number generator failed".to_owned()))?;
 

@@ -24,8 +24,7 @@ struct Outcome {
 }
 
 pub fn surroundings() -> Surroundings {
-    // Another test may have installed it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    http_client::install_crypto_provider();
     Surroundings {
         url: None,
         unsafe_ssl: None,

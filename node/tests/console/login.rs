@@ -1,14 +1,15 @@
 //! Logins and single sign-on.
 
 use super::{Browser, Result, start_driver};
-use crate::support::{ChildGuard, Server, Site, free_port, start, until};
+use crate::support::{ChildGuard, Server, Site, free_port, until};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
+use std::process::{Command, Stdio};
 use thirtyfour::By;
 
-/// `tools/ci/prerequisites.sh` installs it below the home directory.
-const PROVIDER: &str = ".cache/farad/oidc-provider-8.8.1/node_modules/oidc-provider";
+/// `tools/ci/prerequisites.sh` installs the provider and its Node.js here, below the home directory.
+const PROVIDER: &str = ".cache/farad/oidc-provider-9.17.0";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_anonymous_visitor_must_log_in_first() -> Result {
@@ -47,19 +48,19 @@ async fn an_anonymous_visitor_must_log_in_first() -> Result {
 
 /// `None` if the provider is not installed and this machine may do without.
 fn start_provider(port: u16, console: &Site) -> Option<ChildGuard> {
-    let package = Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(PROVIDER);
-    if !package.exists() {
+    let folder = Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(PROVIDER);
+    let node = folder.join("node");
+    if !node.exists() {
         test_support::skip("npm's oidc-provider is not installed: run tools/ci/prerequisites.sh test");
         return None;
     }
 
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/console/login/provider.mjs");
     let redirect = format!("http://127.0.0.1:{}/console/login/callback", console.port());
-    let provider = start(
-        "node",
-        "nodejs",
-        &[script.to_owned(), package.display().to_string(), port.to_string(), redirect],
-    )?;
+    let mut command = Command::new(node);
+    command.arg(script).arg(folder.join("node_modules/oidc-provider")).arg(port.to_string()).arg(redirect);
+    let provider =
+        ChildGuard(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("Node.js starts"));
     until("the provider to listen", || TcpStream::connect(("127.0.0.1", port)).is_ok());
     Some(provider)
 }

@@ -15,7 +15,7 @@ pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
 pub use files::SettingError;
 pub use identity::identity;
-pub use tls::{Tls, Versions};
+pub use tls::{Tls, Versions, crypto_provider, install_crypto_provider};
 pub use unsupported::with_handshake_advice;
 
 use blocked::{Resolver, names_blocked};
@@ -93,7 +93,7 @@ fn finish(builder: ClientBuilder) -> Result<Client, String> {
 
 /// Makes a client for a server behind a Unix socket, such as Docker's. The hosts in its URLs have no meaning.
 pub fn socket_client(path: &Path) -> Result<Client, String> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    install_crypto_provider();
     // It never needs the certificates of the system, which may have none.
     let builder = Client::builder().user_agent(AGENT).unix_socket(path).tls_certs_only([]);
     builder.build().map_err(|error| format!("cannot make an HTTP client: {}", root_cause(&error)))
@@ -209,13 +209,17 @@ mod tests {
 
     /// Serves TLS to clients that present the certificate `client`.
     async fn serve(server: &Signed, client: &Signed) -> String {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let provider = Arc::new(crypto_provider());
         let mut clients = RootCertStore::empty();
         clients.add(client.cert.der().clone()).expect("a certificate");
 
-        let verifier = WebPkiClientVerifier::builder(clients.into()).build().expect("a verifier");
+        let verifier = WebPkiClientVerifier::builder_with_provider(clients.into(), provider.clone())
+            .build()
+            .expect("a verifier");
         let key = server.signing_key.serialize_der().try_into().expect("a key");
-        let config = ServerConfig::builder()
+        let config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("versions")
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![server.cert.der().clone()], key);
         let acceptor = TlsAcceptor::from(Arc::new(config.expect("a valid pair")));

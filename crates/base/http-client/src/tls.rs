@@ -6,13 +6,24 @@ use files::SettingError;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
 };
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::Verifier;
 use std::sync::Arc;
+
+/// The cryptography of TLS connections.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc needs a larger C toolchain")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
+/// Sets the provider for libraries that configure TLS themselves, unless one is set already.
+pub fn install_crypto_provider() {
+    let _ = crypto_provider().install_default();
+}
 
 /// The `ssl-*` settings of a section. `ca`, `cert` and `key` are paths of PEM files, inline PEM, or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +55,7 @@ impl Tls {
     }
 
     pub fn config_for(&self, versions: Versions) -> Result<ClientConfig, SettingError> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let versions = match versions {
             Versions::All => rustls::DEFAULT_VERSIONS,
             Versions::Only12 => &[&rustls::version::TLS12][..],

@@ -1,12 +1,12 @@
 //! A time in the past, as people type it.
 
-use jiff::{Span, Timestamp, Zoned, civil};
+use jiff::{Span, Timestamp, ZonedDateTime, civil};
 
 /// Reads a time with an offset, a date and time or the latest such time of day in the zone of `now`, or how long ago.
-pub fn past_time(text: &str, now: &Zoned) -> Result<Timestamp, String> {
+pub fn past_time(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
     let text = text.trim();
     let ago = || now.checked_sub(text.parse::<Span>().ok()?.abs()).ok();
-    let local = || text.parse::<civil::DateTime>().ok()?.to_zoned(now.time_zone().clone()).ok();
+    let local = || text.parse::<civil::DateTime>().ok()?.to_zoned_datetime(now.time_zone().clone()).ok();
     let time_of_day = || {
         let time = civil::Time::strptime("%H:%M", text).or_else(|_| civil::Time::strptime("%H:%M:%S", text));
         let today = now.with().time(time.ok()?).build().ok()?;
@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn times_are_read_in_the_zone_of_the_user() {
-        let now: Zoned = "2026-12-24T09:00:00+01:00[+01:00]".parse().expect("a time");
+        let now: ZonedDateTime = "2026-12-24T09:00:00+01:00[+01:00]".parse().expect("a time");
         for (text, expected) in [
             ("03:12", "2026-12-24T02:12:00Z"),
             ("3:12", "2026-12-24T02:12:00Z"),

@@ -111,7 +111,7 @@ impl Clients {
         }
 
         let now = self.now();
-        let paid = client.paid_until.fetch_update(Relaxed, Relaxed, |until| {
+        let paid = client.paid_until.try_update(Relaxed, Relaxed, |until| {
             let until = until.max(now);
             (until < now + SECOND).then_some(until + SECOND / self.limits.requests)
         });

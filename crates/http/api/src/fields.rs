@@ -27,8 +27,8 @@ pub fn past(given: &str, zone: jiff::tz::TimeZone) -> Result<Option<Time>, ApiEr
     if given.trim().is_empty() {
         return Ok(None);
     }
-    let time =
-        api_types::past_time(given, &jiff::Timestamp::now().to_zoned(zone)).map_err(ApiError::Invalid)?;
+    let time = api_types::past_time(given, &jiff::Timestamp::now().to_zoned_datetime(zone))
+        .map_err(ApiError::Invalid)?;
     Ok(Some(time.as_nanosecond().clamp(0, Time::MAX.into()) as Time))
 }
 

@@ -81,7 +81,7 @@ fn write(out: &mut Vec<u8>, value: &Value, depth: Option<usize>) {
         Value::String(text) => alert_types::json::string(out, text),
         Value::Array(items) => {
             let write_item = |out: &mut Vec<u8>, item: &Value, depth| write(out, item, depth);
-            write_list(out, [b'[', b']'], items, depth, write_item);
+            write_list(out, *b"[]", items, depth, write_item);
         }
         Value::Object(members) => {
             let write_member = |out: &mut Vec<u8>, (key, value): (&String, &Value), depth: Option<usize>| {
@@ -89,7 +89,7 @@ fn write(out: &mut Vec<u8>, value: &Value, depth: Option<usize>) {
                 out.extend_from_slice(if depth.is_some() { b": " } else { b":" });
                 write(out, value, depth);
             };
-            write_list(out, [b'{', b'}'], members, depth, write_member);
+            write_list(out, *b"{}", members, depth, write_member);
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::reply::{Content, Reply};
 use auth::oidc::CALLBACK;
 use console_pages::login::Login;
-use console_pages::{Frame, Markup, Place};
+use console_pages::{Frame, Html, Place};
 use http::request::Parts;
 use http::{Method, StatusCode};
 
@@ -38,7 +38,7 @@ pub fn own_page(address: &str) -> &str {
 }
 
 /// A page that names no user.
-pub fn anonymous(status: StatusCode, title: &str, content: &Markup) -> Reply {
+pub fn anonymous(status: StatusCode, title: &str, content: &Html) -> Reply {
     let frame = Frame { title, place: Place::Other, user: None, is_live: false };
     Reply::new(status, Content::Page, console_pages::page(&frame, content))
 }

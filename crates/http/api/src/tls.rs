@@ -3,7 +3,7 @@
 use files::SettingError;
 use files::certificates::{Reloader, chain};
 use listeners::Stream;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::version::{TLS12, TLS13};
@@ -106,7 +106,7 @@ impl TlsSettings {
 
     /// TLS 1.3 keeps all of its cipher suites, as in Go.
     fn provider(&self) -> Result<CryptoProvider, String> {
-        let mut provider = ring::default_provider();
+        let mut provider = http_client::crypto_provider();
         let name = |suite: &SupportedCipherSuite| format!("{:?}", suite.suite());
         let known: Vec<String> =
             provider.cipher_suites.iter().filter(|suite| suite.tls13().is_none()).map(name).collect();

@@ -31,7 +31,7 @@ fn write(directory: &Path, certificate: &str, key: &str) -> CertificateDer<'stat
 async fn ping(server: &Fixture, trusted: &CertificateDer<'static>) -> std::io::Result<Response> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).expect("a certificate");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(http_client::crypto_provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.expect("versions").with_root_certificates(roots).with_no_client_auth();
     let name = ServerName::try_from("localhost").expect("a name");

@@ -8,7 +8,7 @@ use crate::timeline::timeline;
 use crate::url::{Query, page};
 use api_types::Timeline;
 use chart::Chart;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Level, Time};
 
 /// The values of the parameter `range`, with their names.
@@ -75,7 +75,7 @@ fn is_web_address(text: &str) -> bool {
     (text.starts_with("https://") || text.starts_with("http://")) && shown(text) == text
 }
 
-pub fn alert(detail: &Detail) -> Markup {
+pub fn alert(detail: &Detail) -> Html {
     let Detail { alert, task, .. } = detail;
     html! {
         p.path {
@@ -135,11 +135,11 @@ pub fn alert(detail: &Detail) -> Markup {
     }
 }
 
-fn signed(author: &str, comment: &str) -> Markup {
+fn signed(author: &str, comment: &str) -> Html {
     html! { @if !author.is_empty() { " by " (shown(author)) } @if !comment.is_empty() { ": " (short(comment, 500)) } }
 }
 
-fn facts(detail: &Detail) -> Markup {
+fn facts(detail: &Detail) -> Html {
     let (counts, values) = match &detail.chart {
         Some(chart) if chart.title == POINT_COUNT => (Some(chart), None),
         other => (None, other.as_ref()),
@@ -171,7 +171,7 @@ pub fn host(tags: &[(String, String)]) -> Option<&(String, String)> {
     ["host", "instance", "engine_host"].iter().find_map(named)
 }
 
-fn actions(detail: &Detail) -> Markup {
+fn actions(detail: &Detail) -> Html {
     let alert = &detail.alert;
     html! {
         form.actions method="post" action="/console/alerts" data-keyed {
@@ -203,7 +203,7 @@ fn actions(detail: &Detail) -> Markup {
     }
 }
 
-fn quick_silences(detail: &Detail) -> Markup {
+fn quick_silences(detail: &Detail) -> Html {
     html! {
         div.actions.quick {
             @if detail.may_act && detail.alert.level != Level::Ok && detail.silences.is_empty() {
@@ -219,7 +219,7 @@ fn quick_silences(detail: &Detail) -> Markup {
     }
 }
 
-fn description(detail: &Detail) -> Markup {
+fn description(detail: &Detail) -> Html {
     let alert = &detail.alert;
     html! {
         @if !detail.details.is_empty() { p.details { (short(&detail.details, 5000)) } }
@@ -254,7 +254,7 @@ fn description(detail: &Detail) -> Markup {
     }
 }
 
-fn receivers(receivers: &[Receiver], level: Level) -> Markup {
+fn receivers(receivers: &[Receiver], level: Level) -> Html {
     html! {
         @if receivers.is_empty() && level == Level::Ok { p.empty { "Nothing is pending. The timeline shows who was notified." } }
         @else if receivers.is_empty() { p.empty { "No receiver gets this alert. " a href="/console/receivers" { "Add one" } } } @else {

@@ -4,7 +4,7 @@ use crate::chart::POINT_COUNT;
 use crate::frame::pages;
 use crate::text::{plural, short, shown, span};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Level;
 
 /// Alerts on a page with one group, and groups on a page with several.
@@ -96,7 +96,7 @@ pub fn class(level: Level) -> String {
     format!("level {}", level.name().to_lowercase())
 }
 
-pub fn alerts(alerts: &Alerts) -> Markup {
+pub fn alerts(alerts: &Alerts) -> Html {
     let total = alerts.counts.iter().sum::<usize>();
     let query = &alerts.query;
     let hides = query.get("handled") == "hide";
@@ -140,7 +140,7 @@ pub fn alerts(alerts: &Alerts) -> Markup {
     }
 }
 
-fn search(alerts: &Alerts) -> Markup {
+fn search(alerts: &Alerts) -> Html {
     let by = alerts.query.get("by");
     html! {
         form.filter.search method="get" action="/console" role="search" data-mine {
@@ -158,7 +158,7 @@ fn search(alerts: &Alerts) -> Markup {
     }
 }
 
-pub(crate) fn counts([info, warning, critical]: [usize; 3]) -> Markup {
+pub(crate) fn counts([info, warning, critical]: [usize; 3]) -> Html {
     html! {
         @for (count, level) in [(critical, Level::Critical), (warning, Level::Warning), (info, Level::Info)] {
             @if count > 0 { span class=(class(level)) { (count) " " (level.name().to_lowercase()) } " " }
@@ -173,13 +173,13 @@ fn narrowed(query: &Query, search: &str, term: &str) -> String {
 }
 
 /// A tag that filters the list on a click.
-pub(crate) fn label((key, value): &(String, String), query: &Query, search: &str) -> Markup {
+pub(crate) fn label((key, value): &(String, String), query: &Query, search: &str) -> Html {
     let term =
         format!("tag:{key}=\"{}\"", value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n"));
     html! { a.chip href=(narrowed(query, search, &term)) { (short(key, 30)) "=" (short(value, 60)) } }
 }
 
-fn group(group: &Group, alerts: &Alerts) -> Markup {
+fn group(group: &Group, alerts: &Alerts) -> Html {
     let total = group.counts.iter().sum::<usize>();
     let name = short(&group.name, 100);
     let shared = group.shared.iter().filter(|(key, _)| key != alerts.query.get("by"));
@@ -220,7 +220,7 @@ fn has_number(text: &str, value: &str) -> bool {
     numbers(text).iter().any(|number| (number - value).abs() <= (value.abs() / 100.0).max(0.5))
 }
 
-fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Markup {
+fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Html {
     let title = alert.title();
     let address = alert.address();
     let is_new = |tag: &&(String, String)| {

@@ -2,7 +2,7 @@
 
 use crate::text::{moment, short};
 use chart::{COLORS, Chart};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::fmt::Write;
 
 const SPARK: (f32, f32) = (120.0, 24.0);
@@ -23,7 +23,7 @@ pub(crate) fn title(title: &str) -> &str {
 }
 
 /// A small chart without axes: points as an area, errors as bars in front of it. `what` is its accessible label.
-pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
+pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Html {
     let (width, height) = SPARK;
     let step = width / points.len().max(1) as f32;
     let top = |values: &[f32]| values.iter().copied().fold(0.0, f32::max).max(1.0);
@@ -54,7 +54,7 @@ pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
 
 /// A chart with its caption and legend. It is drawn for two widths, so that its text is never scaled far. Empty without
 /// points.
-pub fn figure(chart: &Chart) -> Markup {
+pub fn figure(chart: &Chart) -> Html {
     let (Some((first, last)), Some(wide), Some(narrow)) =
         (chart.span(), chart::svg(chart, WIDE), chart::svg(chart, NARROW))
     else {
@@ -73,8 +73,8 @@ pub fn figure(chart: &Chart) -> Markup {
                 span.meta { @if chart.now.is_some() { "since " (moment(first)) } @else { "until " (moment(last)) } }
             }
             div role="img" aria-label=(summary) {
-                div.wide { (PreEscaped(wide)) }
-                div.narrow { (PreEscaped(narrow)) }
+                div.wide { (Html::from_already_escaped(wide)) }
+                div.narrow { (Html::from_already_escaped(narrow)) }
             }
             @if chart.lines.len() > 1 {
                 p.legend {

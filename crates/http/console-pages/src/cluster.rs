@@ -1,7 +1,7 @@
 //! The members, the shards, and the backlog.
 
 use crate::text::{bytes, count, plural, short, shown, span};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub struct Cluster {
     /// The server is not configured for a cluster.
@@ -59,7 +59,7 @@ pub struct Lane {
     pub error: String,
 }
 
-pub fn cluster(cluster: &Cluster) -> Markup {
+pub fn cluster(cluster: &Cluster) -> Html {
     let is_healthy = !cluster.problems.iter().any(|problem| problem.is_critical);
     html! {
         h1 { "Cluster" }
@@ -80,7 +80,7 @@ pub fn cluster(cluster: &Cluster) -> Markup {
     }
 }
 
-fn members(cluster: &Cluster) -> Markup {
+fn members(cluster: &Cluster) -> Html {
     html! {
         h2 { "Members" }
         div.scroll role="region" aria-label="Members" tabindex="0" {
@@ -107,7 +107,7 @@ fn members(cluster: &Cluster) -> Markup {
     }
 }
 
-fn waiting(cluster: &Cluster) -> Markup {
+fn waiting(cluster: &Cluster) -> Html {
     html! {
         h2 { "Backlog" }
         ul.plain {
@@ -130,7 +130,7 @@ fn waiting(cluster: &Cluster) -> Markup {
     }
 }
 
-fn shards(shards: &[Shard]) -> Markup {
+fn shards(shards: &[Shard]) -> Html {
     html! {
         h2 { "Shards" }
         div.scroll role="region" aria-label="Shards" tabindex="0" {

@@ -3,7 +3,7 @@
 
 use crate::text::{plural, shown};
 use crate::url::page;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tick::TokenKind;
 
 /// Longer scripts are not highlighted.
@@ -19,7 +19,7 @@ pub struct Problem {
 }
 
 /// `check` is the address that checks the script.
-pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: bool) -> Markup {
+pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: bool) -> Html {
     let lines = script.split('\n').count();
     let numbers: Vec<String> = (1..=lines).map(|line| line.to_string()).collect();
     html! {
@@ -43,7 +43,7 @@ pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: boo
 }
 
 /// The text of a script with a class for each kind of token, to be laid over its text area. Empty for a long script.
-pub fn highlighted(script: &str) -> Markup {
+pub fn highlighted(script: &str) -> Html {
     let script =
         if script.len() <= HIGHLIGHTED_BYTES_MAX { script.replace("\r\n", "\n") } else { String::new() };
     let mut parts = Vec::new();

@@ -2,7 +2,7 @@
 
 use crate::navigation::{self, Place};
 use crate::text::shown;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 pub struct Frame<'a> {
     pub title: &'a str,
@@ -102,7 +102,7 @@ pub struct Notice {
 }
 
 /// One indicator, which names the first of the most serious problems and leads to its page.
-pub fn banner(notices: &[Notice]) -> Markup {
+pub fn banner(notices: &[Notice]) -> Html {
     let Some(worst) = notices.iter().min_by_key(|notice| !notice.is_critical) else { return html! {} };
     let others: Vec<&str> =
         notices.iter().filter(|notice| *notice != worst).map(|notice| &*notice.text).collect();
@@ -118,11 +118,11 @@ pub fn banner(notices: &[Notice]) -> Markup {
 }
 
 /// A page without a banner, for a reader who may not be logged in.
-pub fn page(frame: &Frame<'_>, content: &Markup) -> String {
+pub fn page(frame: &Frame<'_>, content: &Html) -> String {
     page_with_banner(frame, None, content)
 }
 
-pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: &Markup) -> String {
+pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -149,7 +149,7 @@ pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: 
                     }
                 }
                 (navigation::tabs(frame.place))
-                main #main tabindex="-1" data-live[frame.is_live] { (PreEscaped(&content.0)) }
+                main #main tabindex="-1" data-live[frame.is_live] { (content) }
             }
         }
     };
@@ -157,7 +157,7 @@ pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: 
 }
 
 /// Links to the pages of a long list, by the parameter `page`, counted from 1.
-pub fn pages(query: &crate::url::Query, path: &[&str], number: usize, total: usize, length: usize) -> Markup {
+pub fn pages(query: &crate::url::Query, path: &[&str], number: usize, total: usize, length: usize) -> Html {
     let last = total.div_ceil(length).max(1);
     let to = |number: usize| query.with("page", &number.to_string()).on(path);
     html! {
@@ -172,7 +172,7 @@ pub fn pages(query: &crate::url::Query, path: &[&str], number: usize, total: usi
 }
 
 /// Links that choose among the values of a parameter, each with its name.
-pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values: &[(&str, &str)]) -> Markup {
+pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values: &[(&str, &str)]) -> Html {
     html! {
         span.segments {
             @for (value, name) in values {
@@ -184,7 +184,7 @@ pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values
 }
 
 /// An error page.
-pub fn failed(status: &str, text: &str) -> Markup {
+pub fn failed(status: &str, text: &str) -> Html {
     html! {
         h1 { (shown(status)) }
         p.error role="alert" { (shown(text)) }

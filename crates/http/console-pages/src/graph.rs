@@ -2,7 +2,7 @@
 
 use crate::text::{count, short};
 use crate::url::page;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Larger graphs are only listed.
 const NODES_MAX: usize = 150;
@@ -116,7 +116,7 @@ fn top(row: usize) -> f32 {
 }
 
 /// `task` is the id that the links of the nodes have. The source has no link, since it has no page.
-pub fn graph(task: &str, nodes: &[Node]) -> Markup {
+pub fn graph(task: &str, nodes: &[Node]) -> Html {
     if nodes.is_empty() || nodes.len() > NODES_MAX {
         return html! {};
     }
@@ -140,7 +140,7 @@ pub fn graph(task: &str, nodes: &[Node]) -> Markup {
     }
 }
 
-fn draw(node: &Node, x: f32, y: f32) -> Markup {
+fn draw(node: &Node, x: f32, y: f32) -> Html {
     html! {
         g.node.failing[node.errors > 0] {
             rect x=(x) y=(y) width=(WIDTH) height=(HEIGHT) rx="4" {}
@@ -150,7 +150,7 @@ fn draw(node: &Node, x: f32, y: f32) -> Markup {
     }
 }
 
-fn draw_edge((parent, child, path): &(usize, usize, Vec<f32>), layout: &Layout, sent: u64) -> Markup {
+fn draw_edge((parent, child, path): &(usize, usize, Vec<f32>), layout: &Layout, sent: u64) -> Html {
     let first = layout.rows[*parent];
     let columns =
         [layout.columns[*parent]].into_iter().chain(path.iter().copied()).chain([layout.columns[*child]]);

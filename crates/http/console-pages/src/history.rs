@@ -4,7 +4,7 @@ use crate::alerts::{address, class};
 use crate::frame::{choices, pages};
 use crate::text::{moment, plural, short, shown, span};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Level, Time};
 use std::ops::Range;
 
@@ -55,7 +55,7 @@ pub struct Change {
     pub remarks: Vec<String>,
 }
 
-pub fn history(history: &History) -> Markup {
+pub fn history(history: &History) -> Html {
     html! {
         div.heading { h1 { "Alert history" } (choices(&history.query, &["history"], "last", &RANGES)) }
         form.filter.search method="get" role="search" data-mine {
@@ -70,7 +70,7 @@ pub fn history(history: &History) -> Markup {
     }
 }
 
-fn strips(history: &History) -> Markup {
+fn strips(history: &History) -> Html {
     let Range { start, end } = history.period;
     let x = |time: Time| {
         (time.clamp(start, end) as f64 - start as f64) / (end as f64 - start as f64) * STRIP_WIDTH
@@ -93,7 +93,7 @@ fn strips(history: &History) -> Markup {
     }
 }
 
-pub(crate) fn table(changes: &[Change]) -> Markup {
+pub(crate) fn table(changes: &[Change]) -> Html {
     html! {
         @if changes.is_empty() { p.empty { "No level changes are recorded." } } @else {
             div.scroll role="region" aria-label="Changes" tabindex="0" {
@@ -106,7 +106,7 @@ pub(crate) fn table(changes: &[Change]) -> Markup {
     }
 }
 
-fn row(change: &Change) -> Markup {
+fn row(change: &Change) -> Html {
     let message = if change.message.is_empty() { &change.id } else { &change.message };
     html! {
         tr data-key={ (change.time) (address(&change.topic, &change.id)) } {

@@ -7,7 +7,7 @@ use crate::silences::Silence;
 use crate::text::{moment, short, shown, span};
 use crate::url::page;
 use api_types::{Why, WhyAll};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub struct Host {
     pub name: String,
@@ -21,7 +21,7 @@ pub struct Host {
     pub may_silence: bool,
 }
 
-pub fn host(host: &Host) -> Markup {
+pub fn host(host: &Host) -> Html {
     html! {
         div.heading {
             h1 { (short(&host.name, 200)) }
@@ -37,7 +37,7 @@ pub fn host(host: &Host) -> Markup {
     }
 }
 
-fn alerts(alerts: &[Alert]) -> Markup {
+fn alerts(alerts: &[Alert]) -> Html {
     html! {
         @if alerts.is_empty() { p.meta { "No alerts are firing." } } @else {
             ul.plain { @for alert in alerts { li {
@@ -51,7 +51,7 @@ fn alerts(alerts: &[Alert]) -> Markup {
     }
 }
 
-fn rules(host: &Host) -> Markup {
+fn rules(host: &Host) -> Html {
     html! {
         @if !host.rules.rules.is_empty() {
             table.stack {
@@ -84,12 +84,12 @@ fn state(why: &Why, alerts: &[Alert]) -> Option<State> {
 }
 
 /// The value and the thresholds, or else the place where the points stop.
-fn summary(why: &Why) -> Markup {
+fn summary(why: &Why) -> Html {
     let step = why.steps.iter().find(|step| step.stage == "condition" || step.stop.is_some());
     html! { @if let Some(step) = step { (crate::why::text(step)) } }
 }
 
-fn silences(silences: &[Silence]) -> Markup {
+fn silences(silences: &[Silence]) -> Html {
     html! {
         @if silences.is_empty() { p.meta { "None are active or scheduled." } } @else {
             ul.plain { @for silence in silences { li {

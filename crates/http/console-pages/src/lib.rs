@@ -39,5 +39,5 @@ pub mod variable;
 pub mod why;
 
 pub use frame::{Asset, Frame, asset, page};
-pub use maud::Markup;
+pub use maud::Html;
 pub use navigation::Place;

@@ -1,7 +1,7 @@
 //! The login and logout pages.
 
 use crate::text::shown;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[derive(Default)]
 pub struct Login<'a> {
@@ -14,7 +14,7 @@ pub struct Login<'a> {
     pub has_sso: bool,
 }
 
-pub fn form(&Login { back, name, problem, has_sso }: &Login<'_>) -> Markup {
+pub fn form(&Login { back, name, problem, has_sso }: &Login<'_>) -> Html {
     html! {
         h1 { "Log in" }
         @if let Some(problem) = problem { p.error role="alert" { (shown(problem)) } }
@@ -40,7 +40,7 @@ pub fn form(&Login { back, name, problem, has_sso }: &Login<'_>) -> Markup {
 }
 
 /// Farad has no session for a user whom a proxy names with each request.
-pub fn log_out_at_proxy() -> Markup {
+pub fn log_out_at_proxy() -> Html {
     html! {
         h1 { "You are still logged in" }
         p { "Your organization's proxy logs you in to Farad. To end the session, log out of that proxy or its identity provider." }
@@ -49,7 +49,7 @@ pub fn log_out_at_proxy() -> Markup {
 }
 
 /// The response to a form whose session has ended. The browser still has the previous page with the input.
-pub fn logged_out() -> Markup {
+pub fn logged_out() -> Html {
     html! {
         h1 { "You are logged out" }
         p.error role="alert" { "Nothing was changed." }

@@ -1,6 +1,6 @@
 //! The four sections of the console, and the pages of each.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The pages that the navigation shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Section {
     }
 }
 
-pub(crate) fn sections(place: Place) -> Markup {
+pub(crate) fn sections(place: Place) -> Html {
     html! {
         nav aria-label="Console" {
             @for section in &SECTIONS {
@@ -79,7 +79,7 @@ pub(crate) fn sections(place: Place) -> Markup {
 }
 
 /// The pages of the current section.
-pub(crate) fn tabs(place: Place) -> Markup {
+pub(crate) fn tabs(place: Place) -> Html {
     html! {
         @if let Some(section) = SECTIONS.iter().find(|section| section.has(place)) {
             nav.tabs aria-label=(section.name) {

@@ -4,7 +4,7 @@ use crate::text::{short, shown, value};
 use crate::trial::Choice;
 use crate::trial::plots::{self, GROUP};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Level, Name, Row, Time, Value};
 use std::sync::Arc;
 use timeline::Plot;
@@ -59,7 +59,7 @@ impl Point<'_> {
     }
 }
 
-pub fn node(node: &Node) -> Markup {
+pub fn node(node: &Node) -> Html {
     let points =
         node.results.iter().flat_map(|(_, row)| row.values.iter().map(|values| Point { row, values }));
     let mut points: Vec<Point<'_>> = points.collect();
@@ -100,7 +100,7 @@ impl Node {
     }
 }
 
-fn periods(node: &Node) -> Markup {
+fn periods(node: &Node) -> Html {
     let link = |value: &str, name: &str| {
         let current = (node.query.get("data") == value).then_some("true");
         html! { a.chip href=(node.address(&node.query.with("data", value))) aria-current=[current] { (shown(name)) } }
@@ -114,7 +114,7 @@ fn periods(node: &Node) -> Markup {
     }
 }
 
-fn latest(node: &Node, mut points: Vec<Point<'_>>, chosen: &[String]) -> Markup {
+fn latest(node: &Node, mut points: Vec<Point<'_>>, chosen: &[String]) -> Html {
     if points.is_empty() {
         return html! { p.empty { "This node has not emitted anything yet. Its output will appear here." } };
     }
@@ -133,7 +133,7 @@ fn latest(node: &Node, mut points: Vec<Point<'_>>, chosen: &[String]) -> Markup 
 }
 
 /// The groups are links rather than a form, since the list changes while the page is open.
-fn charts(node: &Node, plots: &[Plot], chosen: &[String]) -> Markup {
+fn charts(node: &Node, plots: &[Plot], chosen: &[String]) -> Html {
     let groups = plots::groups(plots);
     let query = &node.query;
     html! {
@@ -201,7 +201,7 @@ fn plots_of(points: &[Point<'_>], thresholds: &[(String, Vec<(Level, f64)>)]) ->
     columns.into_iter().map(plot).filter(|plot| !plot.groups.is_empty()).take(PLOTS_MAX).collect()
 }
 
-fn table(points: &[Point<'_>]) -> Markup {
+fn table(points: &[Point<'_>]) -> Html {
     let columns = columns(points);
     html! {
         div.scroll role="region" aria-label="Results" tabindex="0" {

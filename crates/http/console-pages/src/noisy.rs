@@ -4,13 +4,13 @@ use crate::frame::choices;
 use crate::text::{short, shown, timestamp};
 use crate::url::{Query, page};
 use api_types::{Noise, NoiseReport};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Rules, and alerts, on the page.
 pub const LENGTH: usize = 25;
 
 /// `query` has the period `last` and the order `by`. `is_task` returns whether a rule has a page.
-pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool) -> Markup {
+pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool) -> Html {
     let periods = [("6h", "6 hours"), ("1d", "Day"), ("", "Week"), ("30d", "30 days")];
     let orders = [("", "Notifications"), ("flapping", "Flapping"), ("brief", "Brief")];
     let rule = |noise: &Noise| {
@@ -34,7 +34,7 @@ pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool
     }
 }
 
-fn table(heading: &str, rows: &[Noise], name: impl Fn(&Noise) -> Markup) -> Markup {
+fn table(heading: &str, rows: &[Noise], name: impl Fn(&Noise) -> Html) -> Html {
     let savings = rows.first().map_or(&[][..], |row| &row.savings);
     html! {
         div.scroll role="region" aria-label={ (heading) "s" } tabindex="0" {

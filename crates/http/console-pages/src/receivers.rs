@@ -8,7 +8,7 @@ pub use form::{Field, Input, Kind, NewReceiver, Sort, edit, new};
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 pub const LENGTH: usize = 50;
@@ -82,7 +82,7 @@ pub fn handler_address(topic: &str, id: &str) -> String {
     page(&["receivers", "handler"], &[("topic", topic), ("id", id)])
 }
 
-pub fn receivers(list: &Receivers) -> Markup {
+pub fn receivers(list: &Receivers) -> Html {
     let text = list.query.get("q");
     let receiver = list.query.get("receiver");
     let is_filtered = !text.is_empty() || !receiver.is_empty();
@@ -141,7 +141,7 @@ fn heading(section: Section) -> &'static str {
     }
 }
 
-fn row(receiver: &Receiver) -> Markup {
+fn row(receiver: &Receiver) -> Html {
     let name = short(&receiver.name, 200);
     let settings: Vec<String> =
         receiver.settings.iter().map(|(name, value)| format!("{name}: {value}")).collect();
@@ -159,7 +159,7 @@ fn row(receiver: &Receiver) -> Markup {
     }
 }
 
-fn test(receiver: &Receiver, button: Markup) -> Markup {
+fn test(receiver: &Receiver, button: Html) -> Html {
     html! {
         @if let (Some(address), true) = (&receiver.address, receiver.may_test) {
             form method="post" action=(address) { (button) }
@@ -167,7 +167,7 @@ fn test(receiver: &Receiver, button: Markup) -> Markup {
     }
 }
 
-fn source(source: &Source) -> Markup {
+fn source(source: &Source) -> Html {
     match source {
         Source::Configuration => html! { "configuration" },
         Source::Topic(topic) => html! { "topic " code { (short(topic, 200)) } },
@@ -176,7 +176,7 @@ fn source(source: &Source) -> Markup {
     }
 }
 
-fn state(receiver: &Receiver) -> Markup {
+fn state(receiver: &Receiver) -> Html {
     let queue = &receiver.queue;
     html! {
         @if !queue.error.is_empty() { span.state.failed { "failing" } " " }
@@ -191,7 +191,7 @@ fn state(receiver: &Receiver) -> Markup {
 }
 
 /// The page of one receiver.
-pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Markup {
+pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Html {
     let is_service = matches!(receiver.source, Source::Configuration);
     let sort = if is_service { "service" } else { "handler" };
     html! {

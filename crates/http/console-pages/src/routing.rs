@@ -2,7 +2,7 @@
 
 use crate::text::{short, shown, span};
 use crate::url::page;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub struct Routes {
     pub root: Route,
@@ -66,7 +66,7 @@ pub struct Interval {
 }
 
 /// The page of a server without a routing tree.
-pub fn empty() -> Markup {
+pub fn empty() -> Html {
     html! {
         h1 { "Routes" }
         p.empty {
@@ -81,7 +81,7 @@ pub fn empty() -> Markup {
     }
 }
 
-pub fn routes(routes: &Routes) -> Markup {
+pub fn routes(routes: &Routes) -> Html {
     html! {
         h1 { "Routes" }
         p.meta {
@@ -107,15 +107,15 @@ pub fn routes(routes: &Routes) -> Markup {
     }
 }
 
-fn codes(items: &[String]) -> Markup {
+fn codes(items: &[String]) -> Html {
     html! { @for (at, text) in items.iter().enumerate() { @if at > 0 { ", " } code { (short(text, 200)) } } }
 }
 
-fn receiver(name: &str) -> Markup {
+fn receiver(name: &str) -> Html {
     html! { a href=(page(&["receivers"], &[("receiver", name)])) { (short(name, 200)) } }
 }
 
-fn outcome(destinations: &[Destination], inhibitions: &[Inhibition]) -> Markup {
+fn outcome(destinations: &[Destination], inhibitions: &[Inhibition]) -> Html {
     html! {
         div #outcome .notice role="status" {
             @for destination in destinations {
@@ -136,11 +136,11 @@ fn outcome(destinations: &[Destination], inhibitions: &[Inhibition]) -> Markup {
     }
 }
 
-fn matchers(items: &[String]) -> Markup {
+fn matchers(items: &[String]) -> Html {
     html! { @if items.is_empty() { "any labels" } @else { (codes(items)) } }
 }
 
-fn route(own: &Route, parent: Option<&Settings>) -> Markup {
+fn route(own: &Route, parent: Option<&Settings>) -> Html {
     html! {
         li.taken[own.is_taken] {
             div.route.destination[own.is_destination] {
@@ -161,7 +161,7 @@ fn route(own: &Route, parent: Option<&Settings>) -> Markup {
 }
 
 /// The settings that differ from the inherited ones. Time intervals are never inherited.
-fn settings(own: &Settings, parent: Option<&Settings>) -> Markup {
+fn settings(own: &Settings, parent: Option<&Settings>) -> Html {
     let mut parts = Vec::new();
     if parent.is_none_or(|parent| parent.group_by != own.group_by) {
         parts.push(match &own.group_by {
@@ -202,7 +202,7 @@ fn duration(nanos: i64) -> String {
     }
 }
 
-fn inhibitions(rules: &[Inhibition]) -> Markup {
+fn inhibitions(rules: &[Inhibition]) -> Html {
     html! {
         h2 { "Inhibition rules" }
         table.stack {
@@ -218,7 +218,7 @@ fn inhibitions(rules: &[Inhibition]) -> Markup {
     }
 }
 
-fn intervals(intervals: &[Interval]) -> Markup {
+fn intervals(intervals: &[Interval]) -> Html {
     html! {
         h2 { "Time intervals" }
         table.stack {

@@ -3,7 +3,7 @@
 use crate::alerts::{address, class};
 use crate::text::{moment, plural, short, shown, span};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Level, Time};
 
 pub const LENGTH: usize = 50;
@@ -48,7 +48,7 @@ pub struct Group {
     pub hold: Option<String>,
 }
 
-pub(crate) fn state(state: State, count: Option<usize>) -> Markup {
+pub(crate) fn state(state: State, count: Option<usize>) -> Html {
     let (class, name) = match state {
         State::Firing(level) => (class(level), level.name()),
         State::Pending => ("level pending".to_owned(), "PENDING"),
@@ -58,7 +58,7 @@ pub(crate) fn state(state: State, count: Option<usize>) -> Markup {
     html! { span class=(class) { @if let Some(count) = count { (count) " " (name.to_lowercase()) } @else { (name) } } }
 }
 
-pub fn groups(task: &str, groups: &Groups) -> Markup {
+pub fn groups(task: &str, groups: &Groups) -> Html {
     let total = groups.counts.iter().map(|(_, count)| count).sum::<usize>();
     let search = groups.query.get("q");
     let has_titles = groups.shown.windows(2).any(|pair| pair[0].title != pair[1].title);
@@ -89,7 +89,7 @@ pub fn groups(task: &str, groups: &Groups) -> Markup {
     }
 }
 
-fn row(task: &str, group: &Group, has_title: bool) -> Markup {
+fn row(task: &str, group: &Group, has_title: bool) -> Html {
     let number = |value: f64| chart::number(value, group.unit);
     let tags: Vec<String> = group.tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let name =

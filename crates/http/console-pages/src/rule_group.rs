@@ -6,7 +6,7 @@ use crate::tasks::{State, state};
 use crate::text::{count, moment, plural, short, shown, span};
 use crate::url::page;
 use chart::Chart;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Level, Time};
 
 /// The alerts that the page of a rule lists.
@@ -61,7 +61,7 @@ pub struct RuleAlert {
     pub address: String,
 }
 
-pub fn group(group: &RuleGroup) -> Markup {
+pub fn group(group: &RuleGroup) -> Html {
     html! {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { (shown(&group.name)) " " (state(group.state)) }
@@ -80,7 +80,7 @@ pub fn group(group: &RuleGroup) -> Markup {
 }
 
 /// `chart` has the reason if there is none.
-pub fn rule(group: &RuleGroup, rule: &Rule, chart: &Result<Chart, String>) -> Markup {
+pub fn rule(group: &RuleGroup, rule: &Rule, chart: &Result<Chart, String>) -> Html {
     let why = page(&["why"], &[("task", &group.id), ("q", &format!("alertname={}", rule.name))]);
     html! {
         p.path { a href="/console/tasks" { "Tasks" } " / " a href=(page(&["tasks", &group.id], &[])) { (shown(&group.name)) } }
@@ -103,7 +103,7 @@ pub fn rule(group: &RuleGroup, rule: &Rule, chart: &Result<Chart, String>) -> Ma
     }
 }
 
-fn badges(rule: &Rule) -> Markup {
+fn badges(rule: &Rule) -> Html {
     let firing = rule.alerts.iter().filter(|alert| alert.level.is_some()).count();
     let pending = rule.alerts.len() - firing;
     html! {
@@ -121,7 +121,7 @@ fn badges(rule: &Rule) -> Markup {
     }
 }
 
-fn definition(rule: &Rule) -> Markup {
+fn definition(rule: &Rule) -> Html {
     html! {
         div { @if let Health::Failing(why) = &rule.health { p.error { (short(why, 600)) } } }
         pre { @for line in rule.expr.trim().lines() { (short(line, 2000)) "\n" } }
@@ -134,7 +134,7 @@ fn definition(rule: &Rule) -> Markup {
     }
 }
 
-fn alerts(alerts: &[RuleAlert]) -> Markup {
+fn alerts(alerts: &[RuleAlert]) -> Html {
     html! {
         table.stack {
             thead { tr { th { "Labels" } th { "State" } th.number { "Value" } th { "Active since" } } }

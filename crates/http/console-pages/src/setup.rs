@@ -4,7 +4,7 @@ use crate::frame::choices;
 use crate::receivers::{Field, Input, field, handler_address};
 use crate::text::{plural, shown};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The topic of the library's alerts, which gets the first receiver.
 pub const TOPIC: &str = "alerts";
@@ -51,7 +51,7 @@ pub const ADDRESS: &str = "address";
 /// The `kind` that adds no receiver.
 pub const EXISTING: &str = "existing";
 
-pub(crate) fn offer(offer: &Offer) -> Markup {
+pub(crate) fn offer(offer: &Offer) -> Html {
     html! {
         div.box.offer {
             p { b { "Ready-made rules for " (offer.set) } }
@@ -61,7 +61,7 @@ pub(crate) fn offer(offer: &Offer) -> Markup {
     }
 }
 
-pub fn setup(setup: &Setup) -> Markup {
+pub fn setup(setup: &Setup) -> Html {
     let Offer { set, database, rules } = &setup.offer;
     html! {
         p.path { a href="/console/start" { "New rule" } }
@@ -79,7 +79,7 @@ pub fn setup(setup: &Setup) -> Markup {
     }
 }
 
-fn form(setup: &Setup) -> Markup {
+fn form(setup: &Setup) -> Html {
     html! {
         h2 { "Who is notified?" }
         p { (choices(&setup.query, &["setup"], "kind", &setup.kinds)) }
@@ -115,7 +115,7 @@ fn address_field(address: &str) -> Field {
     }
 }
 
-fn installed(setup: &Setup) -> Markup {
+fn installed(setup: &Setup) -> Html {
     html! {
         p.notice role="status" { "The rules are set up. " a href="/console/receivers" { "Notifications" } " shows who gets their alerts." }
         div.actions {

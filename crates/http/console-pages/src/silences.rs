@@ -7,7 +7,7 @@ pub use form::{Form, MatchedAlert, Matches, Preview};
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};
 use crate::url::{Query, page, with_query};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 pub const LENGTH: usize = 100;
@@ -47,7 +47,7 @@ pub struct Silences {
     pub may_change: bool,
 }
 
-pub fn silences(silences: &Silences) -> Markup {
+pub fn silences(silences: &Silences) -> Html {
     let [active, scheduled, expired] = silences.counts;
     html! {
         div.heading {
@@ -77,7 +77,7 @@ pub fn silences(silences: &Silences) -> Markup {
     }
 }
 
-fn row(silence: &Silence, may_change: bool) -> Markup {
+fn row(silence: &Silence, may_change: bool) -> Html {
     html! {
         tr.quiet[silence.state == State::Expired] {
             th scope="row" {
@@ -95,7 +95,7 @@ fn row(silence: &Silence, may_change: bool) -> Markup {
     }
 }
 
-fn state(state: State) -> Markup {
+fn state(state: State) -> Html {
     match state {
         State::Active => html! { span.state.running { "active" } },
         State::Scheduled => html! { span.state { "scheduled" } },
@@ -113,7 +113,7 @@ fn repetition(repeat: &Repeat) -> String {
 }
 
 /// Ends a silence, or offers a new one like an expired one.
-fn action(silence: &Silence) -> Markup {
+fn action(silence: &Silence) -> Html {
     let matchers = silence.matchers.iter().map(|matcher| ("match", matcher.as_str()));
     let again: Vec<(&str, &str)> = matchers.chain([("comment", silence.comment.as_str())]).collect();
     html! {
@@ -129,7 +129,7 @@ fn action(silence: &Silence) -> Markup {
 }
 
 /// The page of a new silence.
-pub fn new(form: &Form) -> Markup {
+pub fn new(form: &Form) -> Html {
     html! {
         p.meta { a href="/console/silences" { "Silences" } }
         h1 { "New silence" }
@@ -140,7 +140,7 @@ pub fn new(form: &Form) -> Markup {
 }
 
 /// The page of one silence, with the form that edits it.
-pub fn silence(silence: &Silence, form: &Form, is_saved: bool) -> Markup {
+pub fn silence(silence: &Silence, form: &Form, is_saved: bool) -> Html {
     html! {
         p.meta { a href="/console/silences" { "Silences" } }
         div.heading {

@@ -13,7 +13,7 @@ use crate::text::{count, short, shown};
 use crate::trial::{self, FORM, TrialResult};
 use crate::url::{Query, page, with_query};
 use library::Template;
-use maud::{Markup, html};
+use maud::{Html, html};
 use source::{Errors, remark};
 
 /// Measurements that the page lists.
@@ -104,7 +104,7 @@ fn address(rule: &str, measurement: Option<&Measurement>) -> String {
     page(&["start"], &[("rule", rule), ("db", db), ("rp", rp), ("measurement", name)])
 }
 
-pub fn start(start: &Start) -> Markup {
+pub fn start(start: &Start) -> Html {
     let (rule, errors) = start.checked();
     let made = start.query.get("made");
     html! {
@@ -131,7 +131,7 @@ pub fn start(start: &Start) -> Markup {
 }
 
 /// A notice for users with read-only access.
-pub(crate) fn permission(may_change: bool) -> Markup {
+pub(crate) fn permission(may_change: bool) -> Html {
     html! {
         @if !may_change { p.notice { "Your user has read-only access." } }
     }
@@ -143,7 +143,7 @@ fn curl(start: &Start, (db, rp): (&str, &str), line: &str) -> String {
     format!("curl{user} {} --data-binary {}", word(&url), word(line))
 }
 
-fn send(start: &Start) -> Markup {
+fn send(start: &Start) -> Html {
     let telegraf = format!(
         "[[outputs.influxdb]]\n  urls = [\"{}\"]\n  database = \"telegraf\"\n  retention_policy = \"autogen\"\n  skip_database_creation = true\n",
         start.address
@@ -170,7 +170,7 @@ fn send(start: &Start) -> Markup {
 }
 
 /// The example commands contain the user's name, so they fail unless that user may write points.
-fn write_permission(start: &Start) -> Markup {
+fn write_permission(start: &Start) -> Html {
     html! {
         @if !start.may_write {
             p.notice { "Your user may not write points. Put the name of a user with the permission " code { "write_points" }
@@ -179,7 +179,7 @@ fn write_permission(start: &Start) -> Markup {
     }
 }
 
-fn rules(start: &Start) -> Markup {
+fn rules(start: &Start) -> Html {
     let chosen = start.templates.iter().map(|(name, _)| *name).find(|name| *name == start.query.get("rule"));
     let card = |name: &str, title: &str, about: &str| {
         html! { li {
@@ -198,7 +198,7 @@ fn rules(start: &Start) -> Markup {
     }
 }
 
-fn choose(start: &Start) -> Markup {
+fn choose(start: &Start) -> Html {
     let chosen = start.chosen().map(|measurement| (&measurement.db, &measurement.rp, &measurement.name));
     html! {
         @if start.measurements.is_empty() { p.empty { "The measurements that arrive are listed here." } } @else {
@@ -222,7 +222,7 @@ fn choose(start: &Start) -> Markup {
     }
 }
 
-fn configure(start: &Start, measurement: &Measurement, errors: &Errors) -> Markup {
+fn configure(start: &Start, measurement: &Measurement, errors: &Errors) -> Html {
     let query = &start.query;
     html! {
         @if measurement.fields.is_empty() {
@@ -243,7 +243,7 @@ fn configure(start: &Start, measurement: &Measurement, errors: &Errors) -> Marku
     }
 }
 
-fn enable(start: &Start, rule: &Rule) -> Markup {
+fn enable(start: &Start, rule: &Rule) -> Html {
     let (id, script) =
         start.draft.as_ref().map_or((&rule.id, &rule.script), |draft| (&draft.id, &draft.script));
     let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
@@ -274,7 +274,7 @@ fn enable(start: &Start, rule: &Rule) -> Markup {
 }
 
 /// The last step: the task is running.
-fn watch(start: &Start, measurement: &Measurement, rule: &Rule, made: &str) -> Markup {
+fn watch(start: &Start, measurement: &Measurement, rule: &Rule, made: &str) -> Html {
     let send = |point: &str| curl(start, (&measurement.db, &measurement.rp), point);
     html! {
         h2 { "Watch it" }

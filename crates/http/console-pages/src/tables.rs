@@ -3,7 +3,7 @@
 use crate::frame::pages;
 use crate::text::{plural, short, shown};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Rows on a page.
 pub const LENGTH: usize = 50;
@@ -61,7 +61,7 @@ pub struct Cell {
     pub is_invalid: bool,
 }
 
-pub fn tables(tables: &Tables) -> Markup {
+pub fn tables(tables: &Tables) -> Html {
     let (name, why) = tables.refused.as_ref().map_or(("", None), |(name, why)| (name.as_str(), Some(why)));
     html! {
         h1 { "Tables" }
@@ -87,7 +87,7 @@ pub fn tables(tables: &Tables) -> Markup {
     }
 }
 
-fn summary(table: &Summary, may_change: bool) -> Markup {
+fn summary(table: &Summary, may_change: bool) -> Html {
     html! {
         tr {
             @if let Some(rows) = table.rows {
@@ -109,7 +109,7 @@ fn summary(table: &Summary, may_change: bool) -> Markup {
     }
 }
 
-fn readers(tasks: &[String]) -> Markup {
+fn readers(tasks: &[String]) -> Html {
     html! {
         @if tasks.is_empty() { "no running task" }
         @for (at, task) in tasks.iter().take(READERS_MAX).enumerate() {
@@ -120,7 +120,7 @@ fn readers(tasks: &[String]) -> Markup {
     }
 }
 
-pub fn table(table: &Table) -> Markup {
+pub fn table(table: &Table) -> Html {
     let path = ["tables", table.name.as_str()];
     let filter = table.query.get("q");
     let query = Query(vec![("q".to_owned(), filter.to_owned())]);
@@ -166,7 +166,7 @@ pub fn table(table: &Table) -> Markup {
     }
 }
 
-fn rows(table: &Table) -> Markup {
+fn rows(table: &Table) -> Html {
     let filter = table.query.get("q");
     html! {
         @if !table.rows.is_empty() {
@@ -182,7 +182,7 @@ fn rows(table: &Table) -> Markup {
     }
 }
 
-fn row(row: &Row, may_change: bool) -> Markup {
+fn row(row: &Row, may_change: bool) -> Html {
     let name = short(&row.name, 200);
     html! {
         tr {
@@ -212,7 +212,7 @@ fn row(row: &Row, may_change: bool) -> Markup {
     }
 }
 
-fn additions(lines: &[[String; 3]]) -> Markup {
+fn additions(lines: &[[String; 3]]) -> Html {
     let columns = [("Row", "new-row", "cpu/db1"), ("Key", "new-key", "crit"), ("Value", "new-value", "95")];
     html! {
         fieldset.additions {

@@ -3,7 +3,7 @@
 use crate::frame::pages;
 use crate::text::{moment, short, shown};
 use crate::url::Query;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 pub const LENGTH: usize = 100;
@@ -31,7 +31,7 @@ pub struct Target {
     pub error: String,
 }
 
-pub fn targets(targets: &Targets) -> Markup {
+pub fn targets(targets: &Targets) -> Html {
     let query = &targets.query;
     let up = targets.total - targets.down;
     html! {
@@ -63,7 +63,7 @@ pub fn targets(targets: &Targets) -> Markup {
     }
 }
 
-fn row(target: &Target) -> Markup {
+fn row(target: &Target) -> Html {
     let tags = target.tags.iter().filter(|(_, value)| *value != target.address).take(8);
     html! {
         tr {

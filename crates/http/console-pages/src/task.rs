@@ -10,7 +10,7 @@ use crate::text::{count, moment, short, shown};
 use crate::trial::{Choice, FORM, TrialResult, controls, tried};
 use crate::url::{Query, page};
 use crate::variable::{self, Variable};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 /// Nodes that the table has.
@@ -76,7 +76,7 @@ pub struct Script {
     pub is_unsaved: bool,
 }
 
-pub fn task(task: &Task) -> Markup {
+pub fn task(task: &Task) -> Html {
     html! {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { (shown(&task.id)) " " (state(task.state)) }
@@ -104,7 +104,7 @@ pub fn task(task: &Task) -> Markup {
     }
 }
 
-fn facts(task: &Task) -> Markup {
+fn facts(task: &Task) -> Html {
     html! {
         p.meta {
             (task.kind) " of " (shown(&task.dbrps.join(", ")))
@@ -118,7 +118,7 @@ fn facts(task: &Task) -> Markup {
     }
 }
 
-pub(crate) fn switches(id: &str, state: State) -> Markup {
+pub(crate) fn switches(id: &str, state: State) -> Html {
     let (action, name) = if state == State::Disabled { ("enable", "Enable") } else { ("disable", "Disable") };
     html! {
         form.actions method="post" {
@@ -135,7 +135,7 @@ pub(crate) fn switches(id: &str, state: State) -> Markup {
     }
 }
 
-fn lists(task: &Task) -> Markup {
+fn lists(task: &Task) -> Html {
     html! {
         @if !task.reasons.is_empty() {
             h2 {
@@ -159,7 +159,7 @@ fn lists(task: &Task) -> Markup {
     }
 }
 
-fn nodes(task: &Task) -> Markup {
+fn nodes(task: &Task) -> Html {
     html! {
         details {
             summary { "Node statistics" }
@@ -184,17 +184,17 @@ fn nodes(task: &Task) -> Markup {
 }
 
 impl Task {
-    fn controls(&self) -> Markup {
+    fn controls(&self) -> Html {
         controls(&self.trials, self.tried.as_ref(), &page(&["tasks", &self.id], &[]))
     }
 }
 
-fn notice(script: &Script) -> Markup {
+fn notice(script: &Script) -> Html {
     html! { @if !script.notice.is_empty() { p.notice role="status" { (shown(&script.notice)) } } }
 }
 
 /// A task of a template has its form here. Otherwise the fields belong to the form of the script.
-fn variables(task: &Task, script: &Script) -> Markup {
+fn variables(task: &Task, script: &Script) -> Html {
     let save = html! { button.primary form=(FORM) name="do" value="save" { "Save" } };
     html! {
         @if !task.variables.is_empty() {
@@ -211,7 +211,7 @@ fn variables(task: &Task, script: &Script) -> Markup {
     }
 }
 
-fn edit(task: &Task, script: &Script) -> Markup {
+fn edit(task: &Task, script: &Script) -> Html {
     let is_read_only = !task.may_change || task.template.is_some();
     let editor =
         editor(&script.text, &script.problems, &page(&["check"], &[("task", &task.id)]), is_read_only);
@@ -250,7 +250,7 @@ pub struct TaskEditor {
     pub may_change: bool,
 }
 
-pub fn new(new: &TaskEditor) -> Markup {
+pub fn new(new: &TaskEditor) -> Html {
     html! {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { "New task" }

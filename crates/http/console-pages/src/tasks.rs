@@ -6,7 +6,7 @@ use crate::frame::pages;
 use crate::text::{count, plural, rate, short, shown};
 use crate::url::{Query, page};
 use chart::{Chart, Line};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 /// Tasks on one page.
@@ -112,7 +112,7 @@ impl Trend {
         Chart { title: "Points a second".to_owned(), lines, now: Some(self.end), ..Chart::default() }
     }
 
-    fn chart(&self) -> Markup {
+    fn chart(&self) -> Html {
         let highest = self.points.iter().copied().fold(0.0, f32::max) / self.interval.max(1) as f32;
         let minutes = self.points.len() as u64 * self.interval / 60;
         let what = format!(
@@ -124,7 +124,7 @@ impl Trend {
     }
 }
 
-pub fn tasks(tasks: &Tasks) -> Markup {
+pub fn tasks(tasks: &Tasks) -> Html {
     let [running, failed, disabled, warning] = tasks.counts;
     let total = running + failed + disabled + warning;
     let query = &tasks.query;
@@ -168,7 +168,7 @@ pub fn tasks(tasks: &Tasks) -> Markup {
     }
 }
 
-fn row(task: &Row) -> Markup {
+fn row(task: &Row) -> Html {
     html! {
         tr {
             th scope="row" { a href=(page(&["tasks", &task.id], &[])) { (shown(&task.id)) } }
@@ -195,7 +195,7 @@ fn row(task: &Row) -> Markup {
     }
 }
 
-pub fn state(state: State) -> Markup {
+pub fn state(state: State) -> Html {
     html! { span class={ "state " (state.name()) } { (state.name()) } }
 }
 

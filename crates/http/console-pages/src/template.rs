@@ -5,7 +5,7 @@ use crate::task::Script;
 use crate::text::{moment, shown};
 use crate::trial::{Choice, FORM, TrialResult, controls, tried};
 use crate::url::page;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Time;
 
 /// Tasks that are listed.
@@ -26,7 +26,7 @@ pub struct Template {
     pub may_change: bool,
 }
 
-pub fn template(template: &Template) -> Markup {
+pub fn template(template: &Template) -> Html {
     let Template { id, script, tasks, may_change, .. } = template;
     let here = page(&["templates", id], &[]);
     html! {

@@ -1,6 +1,6 @@
 //! Formats strings, times and numbers for display.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::{Time, Value};
 use std::borrow::Cow;
 use template::number::{format_float_g, format_time_rfc3339nano};
@@ -33,7 +33,7 @@ pub fn short(text: &str, chars_max: usize) -> Cow<'_, str> {
 }
 
 /// A moment in UTC. The browser shows it in the reader's time zone.
-pub fn moment(time: Time) -> Markup {
+pub fn moment(time: Time) -> Html {
     let mut text = String::new();
     format_time_rfc3339nano(&mut text, time.div_euclid(SECOND) * SECOND);
     let plain = text.trim_end_matches('Z').replacen('T', " ", 1);
@@ -41,7 +41,7 @@ pub fn moment(time: Time) -> Markup {
 }
 
 /// A [`moment`] that is given in RFC 3339.
-pub fn timestamp(text: &str) -> Markup {
+pub fn timestamp(text: &str) -> Html {
     moment(text.parse::<jiff::Timestamp>().map_or(0, |time| time.as_second().saturating_mul(SECOND)))
 }
 

@@ -3,7 +3,7 @@
 use crate::alerts::class;
 use crate::text::{short, shown};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Level;
 
 pub struct Thresholds {
@@ -34,7 +34,7 @@ pub(crate) fn address(task: &str, group: &str) -> String {
     page(&["threshold"], &[("task", task), ("q", group)])
 }
 
-pub fn thresholds(thresholds: &Thresholds) -> Markup {
+pub fn thresholds(thresholds: &Thresholds) -> Html {
     let query = &thresholds.query;
     let task = page(&["tasks", query.get("task")], &[]);
     html! {
@@ -50,7 +50,7 @@ pub fn thresholds(thresholds: &Thresholds) -> Markup {
     }
 }
 
-fn form(form: &Form, query: &Query) -> Markup {
+fn form(form: &Form, query: &Query) -> Html {
     html! {
         form.box.fields method="post" action=(address(query.get("task"), query.get("q"))) {
             input type="hidden" name="table" value=(form.table);

@@ -3,14 +3,14 @@
 use crate::alerts::class;
 use crate::text::{short, shown, timestamp};
 use api_types::{Occurrence, Timeline, TimelineEntry};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Level;
 
 /// The kinds of entries that report an error.
 const FAILURES: [&str; 2] = ["failed", "dropped"];
 
 /// The latest occurrence is open, and the others can be opened.
-pub(crate) fn timeline(timeline: &Timeline) -> Markup {
+pub(crate) fn timeline(timeline: &Timeline) -> Html {
     html! {
         @if timeline.occurrences.is_empty() { p.empty { "No level changes are recorded." } }
         div data-keyed {
@@ -28,7 +28,7 @@ pub(crate) fn timeline(timeline: &Timeline) -> Markup {
     }
 }
 
-fn heading(occurrence: &Occurrence) -> Markup {
+fn heading(occurrence: &Occurrence) -> Html {
     let has = |kinds: &[&str]| occurrence.entries.iter().any(|entry| kinds.contains(&&*entry.kind));
     html! {
         @match &occurrence.end {
@@ -49,7 +49,7 @@ fn has_lasting_failure(entries: &[TimelineEntry]) -> bool {
     })
 }
 
-fn row(entry: &TimelineEntry) -> Markup {
+fn row(entry: &TimelineEntry) -> Html {
     let level = entry.level.as_deref().and_then(Level::parse);
     html! {
         li {

@@ -6,7 +6,7 @@ pub mod plots;
 use crate::alerts::class;
 use crate::text::{plural, short, shown, span};
 use jiff::tz::TimeZone;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use timeline::{AlertComparison, Difference, Episode, Plot, date_and_time, drawing};
@@ -56,7 +56,7 @@ pub struct Comparison {
 }
 
 /// The controls, for the form with the script. `action` is the address of the form, `last` the last trial.
-pub fn controls(choices: &[Choice], last: Option<&TrialResult>, action: &str) -> Markup {
+pub fn controls(choices: &[Choice], last: Option<&TrialResult>, action: &str) -> Html {
     let is_chosen = |choice: &Choice| last.is_some_and(|last| last.data == choice.name);
     html! {
         @if !choices.is_empty() {
@@ -75,7 +75,7 @@ pub fn controls(choices: &[Choice], last: Option<&TrialResult>, action: &str) ->
     }
 }
 
-pub fn tried(tried: &TrialResult) -> Markup {
+pub fn tried(tried: &TrialResult) -> Html {
     let heading = match &tried.outcome {
         Ok(Comparison { is_without_data: true, .. }) => "There was no data".to_owned(),
         Ok(comparison) if comparison.counts.is_empty() && pending_count(comparison) > 0 => {
@@ -98,7 +98,7 @@ pub fn tried(tried: &TrialResult) -> Markup {
     }
 }
 
-fn compared(data: &str, comparison: &Comparison) -> Markup {
+fn compared(data: &str, comparison: &Comparison) -> Html {
     let Comparison { alerts, remark, zone, is_new, .. } = comparison;
     let names = if *is_new { ["", "the script"] } else { ["the saved script", "the changed script"] };
     let differ = || alerts.iter().filter(|alert| alert.difference != Difference::Same);
@@ -120,7 +120,7 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
         (group_choice(comparison))
         @if !alerts.is_empty() {
             div.scroll.timeline role="region" aria-label="Timeline" tabindex="0" {
-                (PreEscaped(drawing(alerts, names, zone, "")))
+                (Html::from_already_escaped(drawing(alerts, names, zone, "")))
             }
         }
         @if differ().next().is_some() {
@@ -150,7 +150,7 @@ fn pending_count(comparison: &Comparison) -> usize {
     comparison.plots.iter().map(|plot| plot.pending().count()).sum()
 }
 
-fn pending(plot: &Plot) -> Markup {
+fn pending(plot: &Plot) -> Html {
     let groups: Vec<&str> = plot.pending().collect();
     let (named, others) = groups.split_at(groups.len().min(PENDING_NAMED_MAX));
     html! {
@@ -164,7 +164,7 @@ fn pending(plot: &Plot) -> Markup {
     }
 }
 
-fn group_choice(comparison: &Comparison) -> Markup {
+fn group_choice(comparison: &Comparison) -> Html {
     let groups = plots::groups(&comparison.plots);
     html! {
         @if !groups.is_empty() {
@@ -182,7 +182,7 @@ fn group_choice(comparison: &Comparison) -> Markup {
 }
 
 /// Its times are written as in the timeline above it, not in the browser's format.
-fn episode(episode: Option<&Episode>, zone: &TimeZone) -> Markup {
+fn episode(episode: Option<&Episode>, zone: &TimeZone) -> Html {
     html! {
         @if let Some(episode) = episode {
             span class=(class(episode.level())) { (episode.level_text()) }

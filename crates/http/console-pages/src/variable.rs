@@ -4,7 +4,7 @@ use crate::limit::{self, quote};
 use crate::text::{short, shown, variable_label};
 use crate::trial::FORM;
 use crate::url::Query;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use tick::ast::{Expr, ExprKind, Span, UnaryOp};
@@ -142,7 +142,7 @@ impl Variable {
         matches!(self.kind, ValueType::Float | ValueType::Int | ValueType::Duration | ValueType::Bool)
     }
 
-    fn input(&self, form: &Query, is_read_only: bool) -> Markup {
+    fn input(&self, form: &Query, is_read_only: bool) -> Html {
         let name = self.parameter();
         let text = self.typed(form).unwrap_or_else(|| self.text.clone());
         let about = format!("about-{}", self.name);
@@ -165,7 +165,7 @@ impl Variable {
 }
 
 /// The fields, which belong to the form [`FORM`]. `form` has what was sent last.
-pub(crate) fn fields(variables: &[Variable], form: &Query, is_read_only: bool) -> Markup {
+pub(crate) fn fields(variables: &[Variable], form: &Query, is_read_only: bool) -> Html {
     let (settings, others): (Vec<_>, Vec<_>) = variables.iter().partition(|variable| variable.is_setting());
     html! {
         div.settings { @for variable in &settings { (variable.input(form, is_read_only)) } }

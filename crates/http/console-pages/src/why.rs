@@ -3,7 +3,7 @@
 use crate::text::{short, shown, timestamp};
 use crate::url::{Query, page};
 use api_types::{Step, Why, WhyAll};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub struct Question {
     /// `task`, the matchers `q`, and `at`.
@@ -13,7 +13,7 @@ pub struct Question {
     pub explanation: Option<Result<WhyAll, String>>,
 }
 
-pub fn why(question: &Question) -> Markup {
+pub fn why(question: &Question) -> Html {
     let query = &question.query;
     html! {
         h1 { "Why did it not fire?" }
@@ -36,7 +36,7 @@ pub fn why(question: &Question) -> Markup {
     }
 }
 
-fn explanation(why: &Why) -> Markup {
+fn explanation(why: &Why) -> Html {
     html! {
         h2 {
             a href=(page(&["tasks", &why.task], &[])) { (shown(&why.task)) }
@@ -52,7 +52,7 @@ fn explanation(why: &Why) -> Markup {
     }
 }
 
-fn step(step: &Step) -> Markup {
+fn step(step: &Step) -> Html {
     html! {
         li.stop[step.stop.is_some()] {
             b { (shown(&step.stage)) @if step.stop.is_some() { ": stopped" } }
@@ -62,7 +62,7 @@ fn step(step: &Step) -> Markup {
 }
 
 /// With its time in the reader's zone.
-pub(crate) fn text(step: &Step) -> Markup {
+pub(crate) fn text(step: &Step) -> Html {
     html! {
         @match step.split() {
             Some((before, time, after)) => { (short(before, 1000)) (timestamp(time)) (short(after, 1000)) },

@@ -11,7 +11,7 @@ use console_pages::tasks::{Row, State, Tasks, Trend};
 use console_pages::template::Template;
 use console_pages::trial::{Choice, Comparison, TrialResult};
 use console_pages::url::Query;
-use console_pages::{Frame, Markup, Place, page};
+use console_pages::{Frame, Html, Place, page};
 use jiff::tz::TimeZone;
 use model::{Level, TagSet, Value};
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ fn row() -> console_pages::alerts::Alert {
     }
 }
 
-fn alerts() -> Markup {
+fn alerts() -> Html {
     console_pages::alerts::alerts(&console_pages::alerts::Alerts {
         query: query(),
         search: evil(),
@@ -87,7 +87,7 @@ fn change() -> console_pages::history::Change {
     }
 }
 
-fn history() -> Markup {
+fn history() -> Html {
     let problems = vec![evil()];
     let shown = vec![change()];
     let history = console_pages::history::History {
@@ -122,7 +122,7 @@ fn timeline() -> api_types::Timeline {
     api_types::Timeline { id: evil(), since: evil(), total: 2, occurrences: vec![occurrence] }
 }
 
-fn alert() -> Markup {
+fn alert() -> Html {
     let lines = vec![chart::Line { name: evil(), points: vec![(1, 1.0), (1_000_000_000, 2.0)] }];
     let topic = evil();
     let handler = evil();
@@ -158,7 +158,7 @@ fn alert() -> Markup {
         related: vec![row()],
         may_act: true,
     });
-    assert!(!page.0.contains("href=\"javascript:"));
+    assert!(!page.clone().into_string().contains("href=\"javascript:"));
     page
 }
 
@@ -166,7 +166,7 @@ fn trend() -> Trend {
     Trend { points: vec![1.0; 120], errors: vec![1.0; 120], interval: 30, end: 0 }
 }
 
-fn tasks() -> Markup {
+fn tasks() -> Html {
     let row =
         Row { id: evil(), state: State::Fails, error: evil(), firing: [1, 0, 2], pending: 1, trend: trend() };
     let templates = vec![evil()];
@@ -234,7 +234,7 @@ fn groups() -> console_pages::rule::Groups {
     console_pages::rule::Groups { query: query(), problems: vec![evil()], counts: vec![(state, 3)], shown }
 }
 
-fn why() -> Markup {
+fn why() -> Html {
     let time = "2026-12-24T18:00:00Z";
     let step = api_types::Step {
         stage: evil(),
@@ -254,7 +254,7 @@ fn why() -> Markup {
     })
 }
 
-fn host() -> Markup {
+fn host() -> Html {
     let step = api_types::Step { stage: evil(), stop: Some(evil()), text: evil(), time: None };
     let why = api_types::Why { task: evil(), steps: vec![step], ..Default::default() };
     let silence = console_pages::silences::Silence {
@@ -279,7 +279,7 @@ fn host() -> Markup {
     })
 }
 
-fn thresholds() -> Markup {
+fn thresholds() -> Html {
     use console_pages::threshold::{Field, Form, Thresholds};
     let fields = vec![Field { level: Level::Critical, key: evil(), value: evil() }];
     let forms = vec![Form { table: evil(), rows: vec![evil()], fields, may_change: true }];
@@ -287,7 +287,7 @@ fn thresholds() -> Markup {
     console_pages::threshold::thresholds(&Thresholds { query, forms, refused: Some(evil()) })
 }
 
-fn noisy() -> Markup {
+fn noisy() -> Html {
     let rows = vec![api_types::Noise { rule: evil(), id: evil(), ..Default::default() }];
     let report = api_types::NoiseReport {
         rules: rows.clone(),
@@ -298,7 +298,7 @@ fn noisy() -> Markup {
     console_pages::noisy::noisy(&query(), &report, |_| true)
 }
 
-fn targets() -> Markup {
+fn targets() -> Html {
     let scraper = evil();
     let address = evil();
     let member = evil();
@@ -321,7 +321,7 @@ fn offer() -> console_pages::setup::Offer {
     console_pages::setup::Offer { set: "telegraf", database: evil(), rules: vec!["cpu"] }
 }
 
-fn setup(is_installed: bool) -> Markup {
+fn setup(is_installed: bool) -> Html {
     console_pages::setup::setup(&console_pages::setup::Setup {
         query: query().with("kind", console_pages::setup::EXISTING),
         offer: offer(),
@@ -337,7 +337,7 @@ fn setup(is_installed: bool) -> Markup {
     })
 }
 
-fn task() -> Markup {
+fn task() -> Html {
     let node = |parents| Node { name: evil(), parents, sent: 1, errors: 1 };
     let detail = || Detail { collected: 1, groups: 1, takes: 1 };
     console_pages::task::task(&Task {
@@ -368,7 +368,7 @@ fn task() -> Markup {
     })
 }
 
-fn template() -> Markup {
+fn template() -> Html {
     console_pages::template::template(&Template {
         id: evil(),
         kind: "stream",
@@ -382,7 +382,7 @@ fn template() -> Markup {
     })
 }
 
-fn node(history: Option<Result<History, String>>) -> Markup {
+fn node(history: Option<Result<History, String>>) -> Html {
     let row = model::Row {
         name: EVIL.into(),
         tags: TagSet::new([(EVIL, EVIL)]),
@@ -408,7 +408,7 @@ fn node(history: Option<Result<History, String>>) -> Markup {
     })
 }
 
-fn cluster() -> Markup {
+fn cluster() -> Html {
     console_pages::cluster::cluster(&Cluster {
         is_standalone: false,
         problems: vec![Fault { is_critical: true, what: evil(), advice: evil() }],
@@ -438,7 +438,7 @@ fn cluster() -> Markup {
     })
 }
 
-fn start(rule: &str, made: &str) -> Markup {
+fn start(rule: &str, made: &str) -> Html {
     let measurement = Measurement {
         db: evil(),
         rp: evil(),

@@ -41,7 +41,7 @@ use auth::Session;
 use banner::Banner;
 use catalog::User;
 use console_pages::url::Query;
-use console_pages::{Frame, Markup, Place};
+use console_pages::{Frame, Html, Place};
 use form::Submission;
 use http::header::{ACCEPT, SET_COOKIE};
 use http::{Method, StatusCode};
@@ -125,11 +125,11 @@ struct Page {
     title: String,
     place: Place,
     is_live: bool,
-    content: Markup,
+    content: Html,
 }
 
 impl Page {
-    fn new(place: Place, title: &str, content: Markup) -> Page {
+    fn new(place: Place, title: &str, content: Html) -> Page {
         Page { title: title.to_owned(), place, is_live: false, content }
     }
 

@@ -77,7 +77,7 @@ impl Histories {
         let histories =
             targets.into_iter().map(|(target, entry)| (target, std::mem::take(&mut *entry.history.lock())));
         let saved: Vec<(TargetId, History)> = histories.filter(|(_, history)| !history.is_empty()).collect();
-        postcard::to_stdvec(&saved).ok().filter(|_| !saved.is_empty())
+        postcard::to_vec(&saved).ok().filter(|_| !saved.is_empty())
     }
 
     /// The target counts as removed once the result is dropped.

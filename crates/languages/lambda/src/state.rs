@@ -183,7 +183,7 @@ mod tests {
     fn saved_and_loaded_is_the_same() {
         let mut state = State::default();
         state.slot(&[Stateful::Sigma], 0).sigma(3.5);
-        let bytes = postcard::to_allocvec(&state).expect("a state is plain data");
+        let bytes = postcard::to_vec(&state).expect("a state is plain data");
         assert_eq!(postcard::from_bytes::<State>(&bytes).expect("it was just written"), state);
     }
 }

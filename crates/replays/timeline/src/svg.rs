@@ -206,7 +206,7 @@ pub fn date_and_time(time: Time, zone: &TimeZone) -> String {
 
 fn shown(time: Time, zone: &TimeZone, format: &str) -> String {
     let time = Timestamp::from_nanosecond(i128::from(time)).unwrap_or_default();
-    time.to_zoned(zone.clone()).strftime(format).to_string()
+    time.to_zoned_datetime(zone.clone()).strftime(format).to_string()
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     bytes.push(FORMAT);
     // Writing into a growing buffer fails only for types that the format cannot hold, and no record
     // has one: an error is a bug, and must not become an empty record.
-    postcard::to_io(value, bytes).expect("every record can be encoded")
+    postcard::serialize_with_flavor(value, bytes).expect("every record can be encoded")
 }
 
 /// Makes the result of [`encode`] shorter, if possible.

@@ -78,7 +78,7 @@ type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 fn save_or_copy(replicated: &ReplicatedState) -> Option<Pairs> {
     let error = replicated.save().err()?;
     tracing::warn!(%error, "the disk accepts no writes; the backup has all alerts, but the tasks' state of their last checkpoint");
-    Some(replicated.catalog.read_recursive().entries())
+    Some(replicated.catalog.read().entries())
 }
 
 fn write_all(

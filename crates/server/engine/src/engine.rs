@@ -9,15 +9,16 @@ use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
 use crate::unread::UnreadPoints;
-use catalog::{Catalog, Duty};
+use catalog::Duty;
 use handler::Deliverer;
 use limits::Failure;
+use member::catalog_lock::CatalogGuard;
 use member::clustered::Member;
 use member::host::Host;
 use member::host::queries::GetCardinality;
 use member::membership::Membership;
 use member::options::Options;
-use parking_lot::{Mutex, RwLockReadGuard};
+use parking_lot::Mutex;
 use status::{ClusterError, ClusterStatus, ClusterVersion, MemberView};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
@@ -96,14 +97,14 @@ impl Engine {
         self.ending.all_ended().await;
     }
 
-    pub fn catalog(&self) -> RwLockReadGuard<'_, Catalog> {
+    pub fn catalog(&self) -> CatalogGuard<'_> {
         self.host.catalog()
     }
 
     /// The catalog for a long search. Waiting writers go first, so that many searches cannot starve them. The calling thread
     /// must not already hold the catalog lock.
-    pub fn catalog_in_turn(&self) -> RwLockReadGuard<'_, Catalog> {
-        self.host.replicated.catalog.read()
+    pub fn catalog_in_turn(&self) -> CatalogGuard<'_> {
+        self.host.replicated.catalog.read_in_turn()
     }
 
     pub fn options(&self) -> &Options {

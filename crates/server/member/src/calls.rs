@@ -75,7 +75,7 @@ pub fn encode_response<C: Call>(response: &C::Response) -> Bytes {
     let Envelope::Gather { field, .. } = C::ENVELOPE else { return wire::encode(response) };
     let mut bytes = vec![0; 1 + field];
     bytes[0] = wire::VERSION;
-    let mut bytes = postcard::to_extend(response, bytes).expect("plain values always encode");
+    postcard::to_extend(response, &mut bytes).expect("plain values always encode");
     bytes.resize(bytes.len() + GATHER_FIELDS - 1 - field, 0);
     bytes.into()
 }

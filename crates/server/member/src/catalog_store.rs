@@ -1,10 +1,11 @@
 //! The catalog in RocksDB, which is a checkpoint of a log of commands. In a cluster that is the control group's log. A single
 //! server keeps the commands since the checkpoint beside it.
 
+use crate::catalog_lock::CatalogLock;
 use crate::error::Error;
 use catalog::{Catalog, Command, codec};
 use cluster::raft::Position;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Batch, Family, Format, State};
@@ -138,7 +139,7 @@ impl CatalogStore {
     }
 
     /// Makes a checkpoint if anything has changed. Blocks until it is durable.
-    pub fn save(&self, catalog: &RwLock<Catalog>) -> store::Result<()> {
+    pub fn save(&self, catalog: &CatalogLock) -> store::Result<()> {
         let mut writer = self.writer.lock();
         // While writes fail, further changes stay in the catalog, which has each key only once.
         self.write(&mut writer)?;
@@ -146,7 +147,7 @@ impl CatalogStore {
         self.write(&mut writer)
     }
 
-    fn take_checkpoint(&self, catalog: &RwLock<Catalog>, logged: &mut Vec<u64>) -> Option<Checkpoint> {
+    fn take_checkpoint(&self, catalog: &CatalogLock, logged: &mut Vec<u64>) -> Option<Checkpoint> {
         let mut catalog = catalog.write();
         let changes = catalog.take_changes();
         let encoding = encoding(&catalog);
@@ -194,7 +195,7 @@ mod tests {
         let data_dir = store::DataDir::open(dir.path()).unwrap();
         let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
         let store = CatalogStore::open(state.clone(), data_dir.format()).unwrap();
-        let catalog = RwLock::new(Catalog::new());
+        let catalog = CatalogLock::new(Catalog::new());
         state.simulated().is_full.store(true, Relaxed);
 
         for index in 1..=100 {

@@ -49,6 +49,7 @@ mod voters;
 
 pub use machine::is_clustered;
 
+use crate::catalog_lock::CatalogGuard;
 use crate::error::Error;
 use crate::held_reports::HeldReports;
 use crate::host::Host;
@@ -65,7 +66,7 @@ use cluster::rpc::{Identity, Link, LinkOptions, Names, Security};
 use cluster::{Carrier, MemberId, Topic};
 use limits::Failure;
 use machine::ControlMachine;
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, RwLock};
 use refusals::Refusals;
 use replica::GroupReplica;
 use serde::Serialize;
@@ -266,7 +267,7 @@ impl Member {
         &self.host.replicated
     }
 
-    fn catalog(&self) -> RwLockReadGuard<'_, catalog::Catalog> {
+    fn catalog(&self) -> CatalogGuard<'_> {
         self.host.catalog()
     }
 

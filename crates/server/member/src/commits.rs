@@ -1,13 +1,14 @@
 //! Side effects of catalog commands other than deliveries: updates handlers in the deliverer, corrects the counts of
 //! inhibited alerts, and warns about failing match expressions and cycles between topics.
 
+use crate::catalog_lock::CatalogLock;
 use alert_types::Role;
 use alerting::{Decision, Disposition, Verdict};
-use catalog::{Catalog, Command};
+use catalog::Command;
 use handler::Deliverer;
 use limits::LogThrottle;
 use model::{Level, Name};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use pipeline::task::Task;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -50,7 +51,7 @@ impl ChangedHandlers {
     }
 
     /// Redirects queued deliveries to the handlers' new definitions.
-    pub fn execute(self, catalog: &RwLock<Catalog>, deliverer: &Deliverer) {
+    pub fn execute(self, catalog: &CatalogLock, deliverer: &Deliverer) {
         for (topic, id) in &self.removed {
             deliverer.retire_handler(topic, id);
         }
@@ -59,7 +60,7 @@ impl ChangedHandlers {
             return;
         }
 
-        let catalog = catalog.read_recursive();
+        let catalog = catalog.read();
         for name in &self.topics {
             let handlers = catalog.topic(name).map(alerting::Topic::handlers).unwrap_or_default();
             for handler in handlers.iter().filter(|handler| matches!(handler.role, Role::Deliver)) {

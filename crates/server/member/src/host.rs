@@ -9,6 +9,7 @@ pub mod unusable;
 
 use crate::calls::Calls;
 use crate::cardinality::Cardinality;
+use crate::catalog_lock::CatalogGuard;
 use crate::configuration::Configuration;
 use crate::options::Options;
 use crate::replica::Replica;
@@ -21,7 +22,7 @@ use crate::wanted::Runs;
 use crate::wire::SettleStage;
 use effects::Effects;
 use effects::outlet::PublisherMessage;
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, RwLock};
 use pipeline::endpoint::EndpointRow;
 use shard::backlog::Backlog;
 use shard::queue::Job;
@@ -99,8 +100,8 @@ impl SettleStage {
 }
 
 impl Host {
-    pub fn catalog(&self) -> RwLockReadGuard<'_, catalog::Catalog> {
-        self.replicated.catalog.read_recursive()
+    pub fn catalog(&self) -> CatalogGuard<'_> {
+        self.replicated.catalog.read()
     }
 
     /// Whether this member is isolated or still has points to backfill.

@@ -8,6 +8,7 @@ pub mod backfill_notice;
 pub mod batches;
 pub mod calls;
 pub mod cardinality;
+pub mod catalog_lock;
 pub mod catalog_store;
 pub mod charts;
 pub mod clustered;

@@ -153,12 +153,11 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     let for_rules = router.clone();
     let running_tasks = Box::new(move || for_rules.tasks().to_vec());
     let for_tables = Arc::downgrade(&replicated);
-    let find_table = Box::new(move |name: &str| {
-        for_tables.upgrade()?.catalog.read_recursive().tables().get(name).cloned()
-    });
+    let find_table =
+        Box::new(move |name: &str| for_tables.upgrade()?.catalog.read().tables().get(name).cloned());
     let for_levels = Arc::downgrade(&replicated);
     let level_of_severity = Box::new(move |severity: &str| match for_levels.upgrade() {
-        Some(replicated) => replicated.catalog.read_recursive().alerting().severities().level(severity),
+        Some(replicated) => replicated.catalog.read().alerting().severities().level(severity),
         None => model::Level::Critical,
     });
 
@@ -319,7 +318,7 @@ fn tasks(
     let tasks = Tasks::new(options.shards, move || {
         let mut server = Server::clone(&configuration.server.load());
         server.isolation.clone_from(&isolation);
-        if let Some(cluster) = replicated.catalog.read_recursive().cluster() {
+        if let Some(cluster) = replicated.catalog.read().cluster() {
             server.cluster_id.clone_from(&cluster.id);
         }
         server

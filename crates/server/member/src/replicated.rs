@@ -1,5 +1,6 @@
 //! The local copy of the catalog, and the side effects of changing it: deliveries, handler updates and handler warnings.
 
+use crate::catalog_lock::CatalogLock;
 use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::in_flight::InFlightElsewhere;
@@ -16,7 +17,7 @@ use cluster::MemberId;
 use handler::Deliverer;
 use limits::Failure;
 use model::Name;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use shard::clock::Clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -30,7 +31,7 @@ const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub struct ReplicatedState {
     pub me: MemberId,
-    pub catalog: RwLock<Catalog>,
+    pub catalog: CatalogLock,
     pub(crate) store: CatalogStore,
     pub leases: Leases,
     pub(crate) in_flight: InFlightElsewhere,
@@ -100,7 +101,7 @@ impl ReplicatedState {
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             leases: Leases::new(&catalog),
             in_flight: InFlightElsewhere::new(me),
-            catalog: RwLock::new(catalog),
+            catalog: CatalogLock::new(catalog),
             store,
             unreadable: OnceLock::new(),
             notifier: Notifier::new(me, deliverer.clone(), clock),
@@ -210,7 +211,7 @@ impl ReplicatedState {
     }
 
     pub fn outbox_limits(&self) -> OutboxLimits {
-        timers::outbox_limits(&self.catalog.read_recursive())
+        timers::outbox_limits(&self.catalog.read())
     }
 
     /// Waits until the catalog's log is applied up to `index`.
@@ -222,7 +223,7 @@ impl ReplicatedState {
     /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
         if delivering && !self.is_delivering() {
-            let downtime = self.catalog.read_recursive().alerting().find_downtime(self.notifier.clock.wall());
+            let downtime = self.catalog.read().alerting().find_downtime(self.notifier.clock.wall());
             if let Some(downtime) = downtime {
                 tracing::warn!(
                     "notifications are long overdue; firing alerts page only after their next report"
@@ -252,8 +253,7 @@ impl ReplicatedState {
 
     /// Waits until the deliveries that this member has begun for topics of other members have ended and are reported.
     pub async fn released(&self) {
-        let is_own =
-            |delivery: &Delivery| self.owns(&self.catalog.read_recursive(), Duty::Topic(&delivery.topic));
+        let is_own = |delivery: &Delivery| self.owns(&self.catalog.read(), Duty::Topic(&delivery.topic));
         while self.deliverer.has_cancelled()
             || !self.notifier.has_handed_over()
             || !self.deliverer.unreported().iter().all(is_own)
@@ -270,7 +270,7 @@ impl ReplicatedState {
     /// Submits the deliveries of topics that this member owns, and cancels all others.
     fn sync_ownership(&self) {
         let _guard = self.owning.lock();
-        let catalog = self.catalog.read_recursive();
+        let catalog = self.catalog.read();
         self.notifier.reassign(&catalog, self.is_delivering());
 
         if self.owns(&catalog, Duty::Topic(RECEIVED)) {
@@ -290,19 +290,19 @@ impl ReplicatedState {
     pub fn set_partial_view(&self, view: Option<PartialView>) {
         let _guard = self.owning.lock();
         self.catalog.write().alerting_mut().partial_view = view;
-        self.notifier.reassign(&self.catalog.read_recursive(), self.is_delivering());
+        self.notifier.reassign(&self.catalog.read(), self.is_delivering());
         self.sync_queues();
     }
 
     /// Plans again if the value changes. A snapshot resets it, so call this periodically.
     pub fn set_may_have_isolated_peer(&self, value: bool) {
-        if self.catalog.read_recursive().alerting().may_have_isolated_peer == value {
+        if self.catalog.read().alerting().may_have_isolated_peer == value {
             return;
         }
 
         let _guard = self.owning.lock();
         self.catalog.write().alerting_mut().may_have_isolated_peer = value;
-        self.notifier.reassign(&self.catalog.read_recursive(), self.is_delivering());
+        self.notifier.reassign(&self.catalog.read(), self.is_delivering());
     }
 
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
@@ -316,13 +316,13 @@ impl ReplicatedState {
         drop(catalog);
 
         let _guard = self.owning.lock();
-        self.notifier.follow(&self.catalog.read_recursive());
+        self.notifier.follow(&self.catalog.read());
         self.sync_queues();
     }
 
     /// The caller holds `owning`.
     fn sync_queues(&self) {
-        let catalog = self.catalog.read_recursive();
+        let catalog = self.catalog.read();
         let selection = catalog.alerting().select_queued(self.notifier.clock.wall());
         let (mine, others): (Vec<_>, Vec<_>) = catalog.deliveries().partition(|delivery| {
             self.owns(&catalog, Duty::Topic(&delivery.topic))
@@ -341,7 +341,7 @@ impl ReplicatedState {
     /// Finds the due timers that this member owns.
     pub fn due_timers(&self, is_isolated: bool) -> Timers {
         let now = self.notifier.clock.wall.read().earliest;
-        let catalog = self.catalog.read_recursive();
+        let catalog = self.catalog.read();
         let pending = timers::pending(&catalog, now);
         let observed = match &mut *self.observation.lock() {
             Some(observation) => observation.extend(now, !pending.is_empty()),
@@ -411,7 +411,7 @@ impl ReplicatedState {
             tokio::task::block_in_place(|| self.sync_ownership());
         }
 
-        self.notifier.follow(&self.catalog.read_recursive());
+        self.notifier.follow(&self.catalog.read());
         if follow_ups.flux {
             self.flux_changed.notify_one();
         }
@@ -420,7 +420,7 @@ impl ReplicatedState {
         for outcome in follow_ups.outcomes {
             match outcome {
                 Outcome::Published(published) => {
-                    let mine = |topic: &Name| self.owns(&self.catalog.read_recursive(), Duty::Topic(topic));
+                    let mine = |topic: &Name| self.owns(&self.catalog.read(), Duty::Topic(topic));
                     self.handler_warnings.log(&published.decisions, mine);
                     self.submit_owned(published.deliveries);
                     self.report_dropped(&published.dropped);
@@ -438,7 +438,7 @@ impl ReplicatedState {
             self.deliverer.retire(&topic);
         }
 
-        let catalog = self.catalog.read_recursive();
+        let catalog = self.catalog.read();
         if !timers::pending(&catalog, self.notifier.clock.wall()).is_empty() {
             self.timers_changed.notify_one();
         }
@@ -456,7 +456,7 @@ impl ReplicatedState {
         }
 
         for ((topic, handler, reason), count) in waited {
-            if self.owns(&self.catalog.read_recursive(), Duty::Topic(topic)) {
+            if self.owns(&self.catalog.read(), Duty::Topic(topic)) {
                 tracing::error!(%topic, %handler, %reason, count, "queued notifications were dropped: the queue is full, or receivers are not responding");
             }
         }
@@ -468,7 +468,7 @@ impl ReplicatedState {
         }
 
         let _guard = self.owning.lock();
-        let catalog = self.catalog.read_recursive();
+        let catalog = self.catalog.read();
         if catalog.alerting().partial_view.is_some() {
             // `follow_observations` selects among them.
             return;

@@ -380,7 +380,7 @@ impl line::Router for Routes {
         let unknown = *origin.name != *measurement;
         let places = lanes.iter().filter(|_| !unknown);
         let places = places.filter_map(|&lane| Some((lane, self.series(lane, &origin, tags)?)));
-        let mut places: SmallVec<[(u32, u32); 4]> = places.collect();
+        let mut places: SmallVec<(u32, u32), 4> = places.collect();
         let plan = 2 * number + u32::from(places.len() < lanes.len());
         let taps = self.taps.iter().filter(|tap| !unknown && tap.selects(&origin));
         places.extend(taps.filter_map(|tap| tap.place(&origin, tags, shards)));

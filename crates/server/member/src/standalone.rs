@@ -240,14 +240,14 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
             sync_log(replicated, log);
         }
 
-        let next = replicated.catalog.read_recursive().applied() + 1;
+        let next = replicated.catalog.read().applied() + 1;
         let (commands, replies): (Vec<_>, Vec<_>) =
             (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
 
         // The planner acts on a change as soon as it is applied, so it must be durable before. Nothing is planned while
         // the catalog is outdated, and the build that wrote it would overlook logged commands.
-        let is_logged = !replicated.catalog.read_recursive().is_outdated();
+        let is_logged = !replicated.catalog.read().is_outdated();
         if is_logged {
             replicated.retry(|| replicated.store.log(&commands));
         }

@@ -115,7 +115,7 @@ pub(crate) const VERSION: u8 = 1;
 
 /// Encodes a message, prefixed with [`VERSION`].
 pub fn encode<T: Serialize>(value: &T) -> bytes::Bytes {
-    postcard::to_extend(value, vec![VERSION]).expect("plain values always encode").into()
+    postcard::serialize_with_flavor(value, vec![VERSION]).expect("plain values always encode").into()
 }
 
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Failure> {

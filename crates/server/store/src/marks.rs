@@ -90,7 +90,7 @@ impl Marks {
             return Vec::new();
         }
 
-        let marks = marks.chunks_exact(WORDS).zip(0..).filter_map(|(words, shard)| {
+        let marks = marks.as_chunks::<WORDS>().0.iter().zip(0..).filter_map(|(words, shard)| {
             let index = words[0].load(Ordering::Relaxed).checked_sub(1)?;
             let [task, clock] = [1, 2].map(|word: usize| words[word].load(Ordering::Relaxed));
             Some(Mark { shard, index, task, clock: clock.cast_signed() })

@@ -171,7 +171,7 @@ impl Share {
 
         let target = budget.max - budget.max / 8;
         let subtract = |all: i64| (all > target).then_some(all - bytes);
-        let is_reclaimed = budget.held.fetch_update(Relaxed, Relaxed, subtract).is_ok();
+        let is_reclaimed = budget.held.try_update(Relaxed, Relaxed, subtract).is_ok();
         if is_reclaimed {
             self.reported -= bytes;
         }

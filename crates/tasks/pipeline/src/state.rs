@@ -4,7 +4,6 @@
 use crate::memory::Meter;
 use lambda::Binding;
 use model::Time;
-use postcard::ser_flavors::Size;
 use serde::{Serialize, de::DeserializeOwned};
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Number of groups in one chunk of saved state. Small enough that one changed group does not
 /// rewrite much, large enough that keys and calls cost little.
 pub const CHUNK: usize = 64;
+
+/// Why saved state cannot be read.
+pub type LoadError = Box<dyn std::error::Error>;
 
 /// States that take more bytes on disk are not copied to be measured.
 const COPIED_MAX: usize = 1 << 20;
@@ -37,7 +39,7 @@ pub(crate) fn is_dense(count: usize, last: u32) -> bool {
 #[derive(Debug)]
 pub struct Trailer<S> {
     pub write: fn(&[&S]) -> Vec<u8>,
-    pub read: fn(&mut [S], &[u8]) -> Result<(), postcard::Error>,
+    pub read: fn(&mut [S], &[u8]) -> Result<(), LoadError>,
 }
 
 /// The states of one node in one shard.
@@ -234,7 +236,7 @@ impl<S: GroupState> States<S> {
 
     /// `used` has a bit for each of the values that is the state of a group.
     fn encode(&self, used: u64, values: &[&S]) -> Vec<u8> {
-        let mut bytes = postcard::to_allocvec(&(used, values)).expect("plain values always encode");
+        let mut bytes = postcard::to_vec(&(used, values)).expect("plain values always encode");
         bytes.extend(self.trailer.iter().flat_map(|trailer| (trailer.write)(values)));
         bytes
     }
@@ -262,7 +264,7 @@ pub trait AnyStates: Any + Send {
 
     /// Loads a chunk from [`Self::save`]. An error means that the bytes are not this node's state.
     /// They are damaged, or from another version of Farad.
-    fn load(&mut self, chunk: u32, bytes: &[u8]) -> Result<(), postcard::Error>;
+    fn load(&mut self, chunk: u32, bytes: &[u8]) -> Result<(), LoadError>;
 
     /// Bytes of all states, without the spare capacity of their buffers.
     fn bytes(&self, meter: Meter) -> usize;
@@ -291,7 +293,7 @@ impl<S: GroupState> AnyStates for States<S> {
     fn save(&mut self, put: &mut dyn FnMut(u32, Vec<u8>)) {
         if self.due_saved != Some(self.due) {
             self.due_saved = Some(self.due);
-            put(DUE, postcard::to_allocvec(&self.due).expect("plain values always encode"));
+            put(DUE, postcard::to_vec(&self.due).expect("plain values always encode"));
         }
 
         for word in 0..self.dirty.len() {
@@ -321,7 +323,7 @@ impl<S: GroupState> AnyStates for States<S> {
         }
     }
 
-    fn load(&mut self, chunk: u32, bytes: &[u8]) -> Result<(), postcard::Error> {
+    fn load(&mut self, chunk: u32, bytes: &[u8]) -> Result<(), LoadError> {
         if chunk == DUE {
             self.due = postcard::from_bytes(bytes)?;
             self.due_saved = Some(self.due);
@@ -335,7 +337,7 @@ impl<S: GroupState> AnyStates for States<S> {
             (trailer.read)(&mut values, rest)?;
         }
         if values.len() > CHUNK {
-            return Err(postcard::Error::DeserializeBadEncoding);
+            return Err("a chunk has too many states".into());
         }
 
         for (offset, value) in (0..).zip(values).filter(|(offset, _)| used >> offset & 1 == 1) {
@@ -354,14 +356,13 @@ impl<S: GroupState> AnyStates for States<S> {
     fn bytes(&self, meter: Meter) -> usize {
         // A copy shows how much the buffers of a state take. Its saved bytes are far fewer.
         let buffers = |(_, state): (u32, &S)| {
-            let bytes =
-                postcard::serialize_with_flavor(state, Size::default()).expect("plain values always encode");
+            let bytes = postcard::serialized_size(state).expect("plain values always encode");
             if bytes > COPIED_MAX {
                 // Almost all of it is values, in buffers with capacity for up to twice as many.
                 return 2 * bytes;
             }
 
-            let saved = postcard::to_allocvec(state).expect("plain values always encode");
+            let saved = postcard::to_vec(state).expect("plain values always encode");
             let before = meter();
             let copy: Result<S, _> = postcard::from_bytes(&saved);
             let taken = meter() - before;

@@ -45,7 +45,7 @@ impl Clock {
     pub fn now(&self) -> Time {
         let wall = self.wall();
         let next = |last: Time| Some(wall.max(last.saturating_add(1)));
-        let last = self.last.fetch_update(Relaxed, Relaxed, next).unwrap_or(wall);
+        let last = self.last.try_update(Relaxed, Relaxed, next).unwrap_or(wall);
         wall.max(last.saturating_add(1))
     }
 

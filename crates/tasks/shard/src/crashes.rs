@@ -179,7 +179,7 @@ impl Crashes {
         change(&mut crashes);
         if *own != crashes {
             let mut batch = Batch::new();
-            let bytes = postcard::to_allocvec(&crashes).expect("plain values always encode");
+            let bytes = postcard::to_vec(&crashes).expect("plain values always encode");
             batch.put(Family::Checkpoints, CRASHES, bytes);
             self.state.write(&batch, true)?;
             *own = crashes;

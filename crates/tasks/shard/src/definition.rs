@@ -81,7 +81,7 @@ pub struct Run {
 
 impl Run {
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Run, String> {
@@ -136,12 +136,12 @@ fn refused(script: &str, diagnostic: tick::Diagnostic) -> DefinitionError {
 
 impl Definition {
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_allocvec(self).expect("plain values always encode");
+        let mut bytes = postcard::to_vec(self).expect("plain values always encode");
         bytes.extend(self.keeps_watched.then_some(WATCHED_MARKER));
         bytes.extend(self.locality.as_deref().unwrap_or_default().as_bytes());
         if let Some(placement) = &self.placement {
             bytes.push(PLACEMENT_MARKER);
-            bytes.extend(postcard::to_allocvec(placement).expect("plain values always encode"));
+            bytes.extend(postcard::to_vec(placement).expect("plain values always encode"));
         }
         bytes
     }

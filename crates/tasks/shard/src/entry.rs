@@ -149,7 +149,8 @@ impl<'a> Body<'a> {
     /// The writes that the entry has besides that of its header.
     pub fn merged(&self) -> impl Iterator<Item = WriteId> + 'a {
         let (words, _) = self.merged.as_chunks();
-        words.chunks_exact(2).map(|pair| (u64::from_le_bytes(pair[0]), u64::from_le_bytes(pair[1])))
+        let (pairs, _) = words.as_chunks();
+        pairs.iter().map(|&[sender, number]| (u64::from_le_bytes(sender), u64::from_le_bytes(number)))
     }
 }
 
@@ -200,7 +201,7 @@ pub struct TimeEntry {
 
 impl TaskEntry {
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     pub fn decode(bytes: &[u8]) -> Result<TaskEntry, String> {
@@ -240,8 +241,8 @@ impl AuxiliaryEntry {
 
     pub fn encode(&self) -> Vec<u8> {
         match self {
-            AuxiliaryEntry::Tick(tick) => postcard::to_allocvec(tick),
-            AuxiliaryEntry::Response(response) => postcard::to_allocvec(response),
+            AuxiliaryEntry::Tick(tick) => postcard::to_vec(tick),
+            AuxiliaryEntry::Response(response) => postcard::to_vec(response),
         }
         .expect("plain values always encode")
     }

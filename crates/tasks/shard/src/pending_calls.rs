@@ -59,7 +59,7 @@ impl PendingCalls {
             changes.delete_prefix(key(*id));
         }
         for (id, call) in self.calls.iter().filter(|(id, _)| !self.saved.contains(id)) {
-            changes.put(key(*id), postcard::to_allocvec(&**call).expect("plain values always encode"));
+            changes.put(key(*id), postcard::to_vec(&**call).expect("plain values always encode"));
         }
         self.saved = self.calls.keys().copied().collect();
     }

@@ -67,10 +67,10 @@ pub fn reshard(
         changes.set(POSITION, position.encode());
         changes.set(CLOCK, clock.to_be_bytes().to_vec());
         if time.lead.is_some() {
-            changes.set(TIME, postcard::to_allocvec(&time)?);
+            changes.set(TIME, postcard::to_vec(&time)?);
         }
         calls.remove(&number).unwrap_or_default().save(&mut changes);
-        changes.set(LOOPBACK, postcard::to_allocvec(&writes.remove(&number).unwrap_or_default())?);
+        changes.set(LOOPBACK, postcard::to_vec(&writes.remove(&number).unwrap_or_default())?);
         batch.append(changes.into_batch(number));
     }
     Ok(batch)

@@ -413,14 +413,14 @@ impl RunningShard {
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
         if self.time.lead.is_some() {
-            changes.set(TIME, postcard::to_allocvec(&self.time).expect("plain values always encode"));
+            changes.set(TIME, postcard::to_vec(&self.time).expect("plain values always encode"));
         }
 
-        let taken = postcard::to_allocvec(&(&self.taken, self.chain)).expect("plain values always encode");
+        let taken = postcard::to_vec(&(&self.taken, self.chain)).expect("plain values always encode");
         changes.set(TAKEN, taken);
         if self.loopback_saved || !self.loopback.is_empty() {
             let waiting: Vec<&Write> = self.loopback.iter().map(|write| &**write).collect();
-            changes.set(LOOPBACK, postcard::to_allocvec(&waiting).expect("plain values always encode"));
+            changes.set(LOOPBACK, postcard::to_vec(&waiting).expect("plain values always encode"));
             self.loopback_saved = !self.loopback.is_empty();
         }
 

@@ -9,6 +9,7 @@
     clippy::disallowed_names,
     clippy::match_bool,
     clippy::needless_for_each,
+    clippy::some_filter,
     reason = "frozen code is not restyled"
 )]
 

@@ -1,10 +1,24 @@
 //! Rewrites a postcard value field by field. Postcard encodes a struct as its fields in order and nothing else, so a
 //! conversion copies the fields that stay and inserts those that are new.
 
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::convert::Infallible;
 
-pub type Result<T = ()> = postcard::Result<T>;
+pub type Result<T = ()> = std::result::Result<T, Error>;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("a value cannot be decoded: {0}")]
+    Decode(#[from] DeserializerError<UnexpectedEnd, Infallible>),
+    #[error("a value cannot be encoded: {0}")]
+    Encode(#[from] SerializerError<Infallible, Infallible>),
+    #[error("an enum has an unknown variant")]
+    UnknownVariant,
+    #[error("bytes are left over")]
+    TrailingBytes,
+}
 
 pub struct Transcoder<'a> {
     input: &'a [u8],
@@ -15,7 +29,7 @@ pub struct Transcoder<'a> {
 pub fn transcode(input: &[u8], convert: impl FnOnce(&mut Transcoder<'_>) -> Result) -> Result<Vec<u8>> {
     let mut transcoder = Transcoder { input, output: Vec::with_capacity(input.len() + 16) };
     convert(&mut transcoder)?;
-    if transcoder.is_done() { Ok(transcoder.output) } else { Err(postcard::Error::DeserializeBadEncoding) }
+    if transcoder.is_done() { Ok(transcoder.output) } else { Err(Error::TrailingBytes) }
 }
 
 impl Transcoder<'_> {
@@ -31,7 +45,7 @@ impl Transcoder<'_> {
     }
 
     pub fn put<T: Serialize>(&mut self, value: T) -> Result {
-        self.output = postcard::to_extend(&value, std::mem::take(&mut self.output))?;
+        postcard::to_extend(&value, &mut self.output)?;
         Ok(())
     }
 
@@ -69,7 +83,7 @@ impl Transcoder<'_> {
 }
 
 /// The result for a variant that the enum does not have.
-pub const UNKNOWN_VARIANT: Result = Err(postcard::Error::DeserializeBadEnum);
+pub const UNKNOWN_VARIANT: Result = Err(Error::UnknownVariant);
 
 #[cfg(test)]
 mod tests {
@@ -81,14 +95,14 @@ mod tests {
 
     #[test]
     fn a_field_is_inserted_into_each_element() {
-        let old = postcard::to_allocvec(&vec![Some("a"), None]).unwrap();
+        let old = postcard::to_vec(&vec![Some("a"), None]).unwrap();
         let new: Vec<Option<(String, bool)>> = postcard::from_bytes(&add_flag(&old).unwrap()).unwrap();
         assert_eq!(new, [Some(("a".to_owned(), true)), None]);
     }
 
     #[test]
     fn missing_and_surplus_bytes_are_errors() {
-        let old = postcard::to_allocvec(&vec![Some("a")]).unwrap();
+        let old = postcard::to_vec(&vec![Some("a")]).unwrap();
         assert!(add_flag(&old[..old.len() - 1]).is_err());
         assert!(add_flag(&[&*old, &[0]].concat()).is_err());
     }

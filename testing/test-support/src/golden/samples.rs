@@ -48,7 +48,7 @@ impl Samples {
 
     /// Declares a type that is encoded with plain postcard.
     pub fn postcard<T: Serialize + Deserialize<'static>>(&mut self, format: &str) {
-        let encode = |value: &T| postcard::to_allocvec(value).expect("the value can be encoded");
+        let encode = |value: &T| postcard::to_vec(value).expect("the value can be encoded");
         self.generated(format, encode, postcard::from_bytes::<T>);
     }
 

@@ -8,7 +8,7 @@ use crate::web::FAILED;
 use crate::{BuildError, DeliveryError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection as Connection, AsyncTokioStream};
@@ -152,7 +152,8 @@ impl Connector {
         let mut mac = Hmac::<Md5>::new_from_slice(key.as_bytes()).expect("HMAC accepts any key");
         mac.update(&challenge);
 
-        let response = STANDARD.encode(format!("{username} {:x}", mac.finalize().into_bytes()));
+        let digest = u128::from_be_bytes(mac.finalize().into_bytes().into());
+        let response = STANDARD.encode(format!("{username} {digest:032x}"));
         connection.command(response + "\r\n").await.map(drop)
     }
 }

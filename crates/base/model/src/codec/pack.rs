@@ -111,16 +111,16 @@ fn put_offsets<const N: usize>(
     out.extend_from_slice(base);
     let start = out.len();
     out.resize(start + offsets.len() * N, 0);
-    for (to, offset) in out[start..].chunks_exact_mut(N).zip(offsets) {
-        to.copy_from_slice(&offset);
+    for (to, offset) in out[start..].as_chunks_mut::<N>().0.iter_mut().zip(offsets) {
+        *to = offset;
     }
 }
 
 fn put_words<T: Word>(values: &[T], out: &mut Vec<u8>) {
     let start = out.len();
     out.resize(start + values.len() * 8, 0);
-    for (to, value) in out[start..].chunks_exact_mut(8).zip(values) {
-        to.copy_from_slice(&value.bits().to_le_bytes());
+    for (to, value) in out[start..].as_chunks_mut::<8>().0.iter_mut().zip(values) {
+        *to = value.bits().to_le_bytes();
     }
 }
 

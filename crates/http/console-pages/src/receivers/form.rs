@@ -2,7 +2,7 @@
 
 use crate::text::shown;
 use crate::url::page;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sort {
@@ -51,7 +51,7 @@ pub enum Input {
     Choice(Vec<&'static str>),
 }
 
-pub fn new(new: &NewReceiver) -> Markup {
+pub fn new(new: &NewReceiver) -> Html {
     let (sort, path) = match new.sort {
         Sort::Handler => ("handler", ["receivers", "new-handler"]),
         Sort::Service => ("service", ["receivers", "new-service"]),
@@ -91,7 +91,7 @@ pub fn new(new: &NewReceiver) -> Markup {
 }
 
 /// `address` is the receiver's page.
-pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: Option<&str>) -> Markup {
+pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: Option<&str>) -> Html {
     html! {
         p.meta { a href="/console/receivers" { "Receivers" } " / " a href=(address) { (shown(name)) } }
         h1 { "Edit " (shown(name)) }
@@ -105,7 +105,7 @@ pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: O
     }
 }
 
-fn fields(all: &[Field], is_open: bool) -> Markup {
+fn fields(all: &[Field], is_open: bool) -> Html {
     let (advanced, basic): (Vec<_>, Vec<_>) = all.iter().partition(|entry| entry.is_advanced);
     html! {
         @for entry in basic { (field(entry)) }
@@ -113,7 +113,7 @@ fn fields(all: &[Field], is_open: bool) -> Markup {
     }
 }
 
-pub(crate) fn field(field: &Field) -> Markup {
+pub(crate) fn field(field: &Field) -> Html {
     let name = &field.name;
     let about = format!("about-{}", field.name);
     let list = format!("list-{}", field.name);
@@ -158,7 +158,7 @@ pub(crate) fn field(field: &Field) -> Markup {
 }
 
 /// A description from the manual, with its code marked and its links reduced to their text.
-fn described(markdown: &str) -> Markup {
+fn described(markdown: &str) -> Html {
     let mut text = String::new();
     let mut rest = markdown;
     while let Some((before, after)) = rest.split_once("](") {

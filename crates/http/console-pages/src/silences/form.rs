@@ -3,7 +3,7 @@
 use crate::alerts::class;
 use crate::text::{plural, short, shown};
 use crate::url::{Query, page};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Level;
 
 /// Offered as buttons.
@@ -46,7 +46,7 @@ pub struct MatchedAlert {
     pub level: Level,
 }
 
-pub(super) fn form(form: &Form) -> Markup {
+pub(super) fn form(form: &Form) -> Html {
     let field = |name: &str| form.fields.get(name);
     let action = form.id.as_ref().map_or_else(|| page(&["silences"], &[]), |id| page(&["silences", id], &[]));
     let is_scheduled = ["start", "end", "every"].iter().any(|name| !field(name).is_empty());
@@ -88,7 +88,7 @@ pub(super) fn form(form: &Form) -> Markup {
     }
 }
 
-fn schedule(fields: &Query) -> Markup {
+fn schedule(fields: &Query) -> Html {
     let time = |label: &str, name: &str| {
         html! { label { (label) input type="datetime-local" name=(name) value=(fields.get(name)); } }
     };
@@ -116,7 +116,7 @@ fn schedule(fields: &Query) -> Markup {
 }
 
 /// What the matchers match, or what is wrong with them.
-pub(super) fn status(preview: &Preview) -> Markup {
+pub(super) fn status(preview: &Preview) -> Html {
     html! {
         div #preview-status data-preview role="status" {
             input type="hidden" name="seen" value=(preview.seen);
@@ -136,7 +136,7 @@ pub(super) fn status(preview: &Preview) -> Markup {
     }
 }
 
-pub(super) fn alerts(preview: &Preview) -> Markup {
+pub(super) fn alerts(preview: &Preview) -> Html {
     html! {
         div #preview-alerts data-preview {
             @if let Some(Ok(matches)) = &preview.matches {

@@ -5,7 +5,7 @@ use crate::limit::quote;
 use crate::text::{short, value};
 use crate::url::Query;
 use crate::variable::{self, as_typed};
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Value;
 use tick::ValueType;
 use tick::ast::{Expr, ExprKind};
@@ -93,7 +93,7 @@ impl Variable {
         }
     }
 
-    fn input(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
+    fn input(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Html {
         let name = self.parameter();
         let text = self.text(query);
         let invalid = errors.invalid(&name);
@@ -183,7 +183,7 @@ impl Template {
             .collect()
     }
 
-    pub fn fields(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
+    pub fn fields(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Html {
         let own = self.variables.iter().filter(|variable| ![MEASUREMENT, GROUPS].contains(&&*variable.name));
         let (advanced, basic): (Vec<_>, Vec<_>) =
             own.partition(|variable| ADVANCED.contains(&&*variable.name));

@@ -4,7 +4,7 @@ use super::source::{Errors, Measurement, Rule, group_fields, groups, reference};
 use crate::limit::{self, quote};
 use crate::text::{short, value};
 use crate::url::Query;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Value;
 
 pub const ABOUT: &str = "A field is above, below or equal to a value. It fires with the first such point.";
@@ -91,7 +91,7 @@ fn escape(name: &str) -> String {
     name.replace(',', "\\,").replace('=', "\\=").replace(' ', "\\ ")
 }
 
-pub fn fields(measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
+pub fn fields(measurement: &Measurement, query: &Query, errors: &Errors) -> Html {
     let chosen = field(measurement, query);
     let operator = chosen.map_or(">", |(_, last)| operator(last, query));
     html! {

@@ -3,7 +3,7 @@
 use crate::limit::quote;
 use crate::text::{short, shown};
 use crate::url::Query;
-use maud::{Markup, html};
+use maud::{Html, html};
 use model::Value;
 
 /// A measurement that was written to the server.
@@ -45,12 +45,12 @@ impl Errors {
         self.of(field).map(|_| "true")
     }
 
-    pub fn remark(&self, field: &str) -> Markup {
+    pub fn remark(&self, field: &str) -> Html {
         remark(self.of(field))
     }
 }
 
-pub fn remark(why: Option<&String>) -> Markup {
+pub fn remark(why: Option<&String>) -> Html {
     html! { @if let Some(why) = why { " " span.error role="alert" { (shown(why)) } } }
 }
 
@@ -86,7 +86,7 @@ pub fn groups(query: &Query) -> String {
     query.all("group").map(quote).collect::<Vec<_>>().join(", ")
 }
 
-pub fn group_fields(measurement: &Measurement, is_checked: impl Fn(&str) -> bool) -> Markup {
+pub fn group_fields(measurement: &Measurement, is_checked: impl Fn(&str) -> bool) -> Html {
     html! {
         @if !measurement.tags.is_empty() {
             fieldset { legend { "One alert for each" }
@@ -114,7 +114,7 @@ pub fn receiver(query: &Query, ready: &[&str], errors: &mut Errors) -> String {
     String::new()
 }
 
-pub fn receiver_fields(query: &Query, ready: &[&str], errors: &Errors) -> Markup {
+pub fn receiver_fields(query: &Query, ready: &[&str], errors: &Errors) -> Html {
     html! {
         p { "Notify "
             label { span.hidden { "Receiver" } select name="to" aria-invalid=[errors.invalid("to")] {

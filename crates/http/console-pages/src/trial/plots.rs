@@ -2,7 +2,7 @@
 
 use crate::chart::figure;
 use chart::{COLORS, Chart, LevelMark, Line, Threshold};
-use maud::{Markup, html};
+use maud::{Html, html};
 use timeline::{Plot, Series, worst_changes};
 
 /// The parameter that names a chosen group.
@@ -52,7 +52,7 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
     }
 }
 
-pub fn charts(plots: &[Plot], chosen: &[String]) -> Markup {
+pub fn charts(plots: &[Plot], chosen: &[String]) -> Html {
     let charts = plots.iter().map(|plot| chart_of(plot, chosen)).filter(|chart| !chart.lines.is_empty());
     let charts: Vec<Chart> = charts.collect();
     let most = plots.iter().map(|plot| plot.groups.len()).max().unwrap_or_default();

@@ -3,8 +3,8 @@
 use super::invalid;
 use crate::Error;
 use crate::error::shown;
-use aes::cipher::{BlockEncrypt, KeyInit};
-use aes::{Aes256, Block};
+use aes::Aes256;
+use aes::cipher::{BlockCipherEncrypt, KeyInit};
 use ring::{digest, hmac};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -101,7 +101,7 @@ impl Users {
 
         let mut plain = encrypted.to_vec();
         for chunk in plain.chunks_mut(block.len()) {
-            cipher.encrypt_block(Block::from_mut_slice(&mut block));
+            cipher.encrypt_block((&mut block).into());
             for (byte, key) in chunk.iter_mut().zip(block) {
                 *byte ^= key;
             }

@@ -120,7 +120,7 @@ impl Runner {
     fn plan(&mut self, now: Time) -> (Vec<Start>, Duration) {
         let replicated = self.host.replicated.clone();
         let config = self.host.configuration.current.borrow().clone();
-        let catalog = replicated.catalog.read_recursive();
+        let catalog = replicated.catalog.read();
         let mut obsolete = self.handles.clone();
         let mut starts = Vec::new();
         let mut wait = POLL_INTERVAL_MAX;

@@ -24,7 +24,7 @@ impl Outcome {
     }
 
     pub fn encode(&self) -> Arc<[u8]> {
-        postcard::to_allocvec(self).expect("plain values always encode").into()
+        postcard::to_vec(self).expect("plain values always encode").into()
     }
 
     /// Returns `None` if there is none, or if another version of Farad has written it.

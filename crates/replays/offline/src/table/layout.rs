@@ -4,7 +4,7 @@ use super::times::time_column;
 use crate::notation::{POINTS_MAX, TOO_MANY};
 use csv::StringRecord;
 
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 
 /// Rows of titles and comments that may precede the header.
 const TITLE_ROWS_MAX: usize = 30;

@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn an_address_that_is_too_long_is_not_read() {
         let long = Identity { address: "a".repeat(264), id: 1, generation: 1 };
-        let bytes = postcard::to_allocvec(&long).unwrap();
+        let bytes = postcard::to_vec(&long).unwrap();
         assert!(postcard::from_bytes::<Identity>(&bytes).is_err());
     }
 }

@@ -70,7 +70,7 @@ pub(super) struct Card {
 
 impl Envelope<'_> {
     pub fn encode(&self) -> Option<Vec<u8>> {
-        postcard::to_allocvec(self).ok()
+        postcard::to_vec(self).ok()
     }
 
     /// Returns `None` for bytes that cannot be read and for strings that are too long.

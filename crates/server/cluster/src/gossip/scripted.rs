@@ -114,7 +114,7 @@ fn a_hello_with_the_card_of_another_member_is_rejected() {
 /// A message of foca from member 2.
 fn swim(to: &Identity, message: foca::Message<Identity>) -> Vec<u8> {
     let src = Identity { address: "m2:1".to_owned(), id: 2, generation: 5 };
-    postcard::to_allocvec(&foca::Header { src, src_incarnation: 0, dst: to.clone(), message }).unwrap()
+    postcard::to_vec(&foca::Header { src, src_incarnation: 0, dst: to.clone(), message }).unwrap()
 }
 
 proptest! {

@@ -80,7 +80,7 @@ impl LeaderCheck {
     async fn begin_following(&self, vote: Vote) -> Result<Option<EntryId>, Refusal> {
         // Until openraft has accepted the vote, queued messages of the earlier term can still commit entries.
         let empty = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        self.raft.append_entries(empty).await.map_err(|_| Refusal::Stopped)?;
+        let _response = self.raft.append_entries(empty).await.map_err(|_| Refusal::Stopped)?;
 
         let state = self.raft.with_raft_state(|state| (*state.vote_ref(), state.local_committed().copied()));
         let (own, committed) = state.await.map_err(|_| Refusal::Stopped)?;

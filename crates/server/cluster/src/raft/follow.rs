@@ -7,7 +7,8 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
-use openraft::raft::StreamAppendError;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::raft::AppendError;
 use tokio::io::AsyncWriteExt;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -16,7 +17,7 @@ use super::apply::{SnapshotData, meta_of};
 use super::divergence::Refusal;
 use super::group::Group;
 use super::types::{AppendRequest, Types, Vote, from_log_id, to_log_id};
-use super::wire::{self, Append, AppendResponse, Offer, Piece, TransferRequest, VoteRequest};
+use super::wire::{self, Append, AppendResponse, Candidacy, Offer, Piece, TransferRequest, VoteRequest};
 use crate::carrier::{Frames, MemberId};
 use raft_log::EntryId;
 
@@ -62,7 +63,7 @@ impl RequestReader {
                 return Some((request, self));
             }
             Err(Refusal::Superseded(vote)) => {
-                let result = Err(StreamAppendError::HigherVote(vote));
+                let result = Err(AppendError::HigherVote(vote));
                 let _ = self.refusal.send(AppendResponse { number, result });
             }
             Err(refusal @ Refusal::Diverged) => warn(&refusal.to_string()),
@@ -86,12 +87,12 @@ impl Group {
     }
 
     fn vote_request(&self, from: MemberId, body: Bytes) -> PeerResult<VoteRequest> {
-        let request: VoteRequest = wire::decode(body).map_err(unreadable)?;
-        check_sender(from, &request.vote)?;
+        let candidacy: Candidacy = wire::decode(body).map_err(unreadable)?;
+        check_sender(from, &candidacy.vote)?;
         // A replica that is still catching up must not vote: with its short log, it could elect a candidate
         // that lacks committed entries.
         if self.joining().is_done(self.applied()) {
-            Ok(request)
+            Ok(candidacy.to_request(self.raft().server_metrics().borrow_watched().vote))
         } else {
             Err("it is still catching up with the group".to_owned())
         }

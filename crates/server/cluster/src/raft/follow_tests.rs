@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
-use openraft::raft::StreamAppendError;
+use openraft::raft::AppendError;
 use store::{Log, State};
 use tempfile::TempDir;
 use test_support::LIMIT;
@@ -58,7 +58,7 @@ async fn append(group: &Group, after: Option<EntryId>, terms: &[u64], committed:
         entries: entries.collect(),
         leader_commit: Some(to_log_id(committed)),
     };
-    assert!(group.raft().append_entries(request).await.unwrap().is_success());
+    assert!(group.raft().append_entries(request).await.unwrap().is_ok());
     assert!(group.wait_applied(committed.index, LIMIT).await);
 }
 
@@ -151,7 +151,7 @@ async fn a_former_leader_learns_the_later_vote_and_resets_nothing() {
     assert!(group.wait_applied(1, LIMIT).await);
 
     let response = send_heartbeat(&group, 0, EntryId { term: 0, index: 9 }).await;
-    assert!(matches!(response, Some(Err(StreamAppendError::HigherVote(_)))), "{response:?}");
+    assert!(matches!(response, Some(Err(AppendError::HigherVote(_)))), "{response:?}");
     assert!(!group.has_diverged());
     assert_eq!(group.applied(), Some(1));
     group.stop().await;

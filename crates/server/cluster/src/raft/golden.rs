@@ -4,9 +4,9 @@ use super::marks::{self, Marks};
 use super::record;
 use super::types::{AppendRequest, Entry, Payload, Vote, entry, membership_to, to_log_id};
 use super::wire::{self, Append, AppendResponse, Offer, Piece};
-use super::wire::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
+use super::wire::{Candidacy, TransferRequest, TransferResponse, VoteResponse};
 use bytes::Bytes;
-use openraft::raft::{StreamAppendError, TransferLeaderError};
+use openraft::raft::{AppendError, TransferLeaderError};
 use raft_log::{EntryId, Membership, Position, Proposal};
 use std::sync::Arc;
 use store::{Family, State};
@@ -111,15 +111,14 @@ fn messages(samples: &mut Samples) {
 
     for (name, result) in [
         ("append accepted", Ok(Some(last))),
-        ("append conflict", Err(StreamAppendError::Conflict(last))),
-        ("append higher vote", Err(StreamAppendError::HigherVote(candidate))),
+        ("append conflict", Err(AppendError::Conflict { log_id: last, hint: None })),
+        ("append higher vote", Err(AppendError::HigherVote(candidate))),
     ] {
         message(samples, name, AppendResponse { number: 7, result });
     }
 
-    let mut request = VoteRequest::new(candidate, Some(last));
-    request.leadership_transfer = true;
-    message(samples, "vote request", request);
+    let candidacy = Candidacy { vote: candidate, last_log_id: Some(last), is_transfer: true };
+    message(samples, "vote request", candidacy);
     message(samples, "vote response", VoteResponse::new(candidate, Some(last), true));
     message(samples, "transfer request", TransferRequest::new(leader, 6, Some(last)));
 

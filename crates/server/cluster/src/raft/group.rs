@@ -458,6 +458,8 @@ fn config(options: &Options) -> Result<Config, Error> {
         // `pulse` purges instead. openraft's own policy would move the end of a pending `Group::purge` backwards.
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(QUEUE_MAX),
+        // `pulse` sends the heartbeats.
+        enable_tick: false,
         enable_elect: !options.joins,
         enable_pre_vote: Some(true),
         // A leader whose log lost its end in a power failure must not continue in the same term.
@@ -468,13 +470,7 @@ fn config(options: &Options) -> Result<Config, Error> {
         ..Config::default()
     };
 
-    let config =
-        config.validate().map_err(|error| Error::Refused(format!("the times of a Raft group: {error}")))?;
-
-    // `pulse` sets the pace of heartbeats. openraft uses this value as their timeout, and ignores later responses: a leader
-    // with slow followers would lose its lease and refuse every proposal, while they see no reason to elect another.
-    let timeout = (election.end / 2).min(election.start).max(heartbeat);
-    Ok(Config { heartbeat_interval: timeout, ..config })
+    config.validate().map_err(|error| Error::Refused(format!("the times of a Raft group: {error}")))
 }
 
 fn forwarded(forward: &ForwardToLeader<Types>) -> ProposeError {

@@ -23,7 +23,7 @@ use super::link::Dialer;
 use super::spool::Spool;
 use super::stream::{self as session, Route};
 use super::types::{AppendRequest, AppendResult, RpcError, Types, Vote};
-use super::wire::{self, Offer, TransferRequest, TransferResponse, VoteRequest, VoteResponse};
+use super::wire::{self, Candidacy, Offer, TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use crate::carrier::{Carrier, CarryError, MemberId, Topic, kind};
 use raft_log::Position;
 use raft_log::codec::DecodeError;
@@ -188,11 +188,11 @@ impl NetStreamAppend<Types> for Peer {
 
 impl NetVote<Types> for Peer {
     async fn vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
-        self.call(kind::VOTE, RPCTypes::Vote, &request, option.hard_ttl()).await
+        self.call(kind::VOTE, RPCTypes::Vote, &Candidacy::of(&request), option.hard_ttl()).await
     }
 
     async fn pre_vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
-        self.call(kind::PRE_VOTE, RPCTypes::Vote, &request, option.hard_ttl()).await
+        self.call(kind::PRE_VOTE, RPCTypes::Vote, &Candidacy::of(&request), option.hard_ttl()).await
     }
 }
 

@@ -1,5 +1,5 @@
-//! Drives the timers of a group. openraft would wake each group five times per heartbeat, each at another moment. Here all
-//! groups wake together, so that their heartbeats share packets, and openraft's timer runs only while an election may be near.
+//! Sends the heartbeats of a group, and purges its log. openraft would wake each group at another moment. Here all groups wake
+//! together, so that their heartbeats share packets.
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -12,21 +12,9 @@ const KEEP_ENTRIES: u64 = 128;
 impl Group {
     /// Runs until the group stops.
     pub(crate) async fn pulse(self) {
-        let timing = self.timing();
         let metrics = self.raft().server_metrics();
-        let mut ticks = true;
         while !self.is_stopped() {
-            let (leads, has_leader) = {
-                let metrics = metrics.borrow_watched();
-                (metrics.state == ServerState::Leader, metrics.current_leader.is_some())
-            };
-            let follows = has_leader && self.last_leader_contact().lock().elapsed() < timing.election.start;
-            let needs_ticks = !leads && !follows;
-            if ticks != needs_ticks {
-                ticks = needs_ticks;
-                self.raft().runtime_config().tick(ticks);
-            }
-
+            let leads = metrics.borrow_watched().state == ServerState::Leader;
             if leads && self.raft().trigger().heartbeat().await.is_err() {
                 return;
             }
@@ -36,7 +24,7 @@ impl Group {
             {
                 return;
             }
-            limits::pulse(timing.heartbeat).await;
+            limits::pulse(self.timing().heartbeat).await;
         }
     }
 

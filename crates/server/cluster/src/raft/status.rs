@@ -149,7 +149,7 @@ impl Group {
             is_changing: membership.get_joint_config().len() > 1,
             has_caught_up: server.state == ServerState::Leader
                 || (!self.has_diverged() && self.joining().has_caught_up(self.applied())),
-            learners: membership.learner_ids().collect(),
+            learners: membership.non_write_voter_ids().collect(),
             last_index: metrics.last_log_index,
             commit_index: index(metrics.local_committed),
             applied_index: self.applied(),

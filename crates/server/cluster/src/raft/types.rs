@@ -28,7 +28,7 @@ pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<Types>;
 pub(crate) type RpcError = openraft::errors::RPCError<Types>;
 pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<Types>;
-pub(crate) type AppendResult = openraft::raft::StreamAppendResult<Types>;
+pub(crate) type AppendResult = openraft::raft::AppendResult<Types>;
 
 /// A proposal inside openraft.
 #[derive(Clone, PartialEq, Eq)]
@@ -101,7 +101,7 @@ pub(crate) fn membership_from(
     Membership {
         id: id.map(from_log_id),
         voters: membership.get_joint_config().clone(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The messages between the members of a group.
 
 use bytes::Bytes;
-use openraft::raft::{StreamAppendError, TransferLeaderError, TransferLeaderRequest};
+use openraft::raft::{AppendError, TransferLeaderError, TransferLeaderRequest};
 use raft_log::record::Body;
 
 use super::record;
@@ -126,11 +126,11 @@ impl ToWire for AppendResponse {
                 out.push(0);
                 matched.write(out);
             }
-            Err(StreamAppendError::Conflict(id)) => {
+            Err(AppendError::Conflict { log_id, hint: _ }) => {
                 out.push(1);
-                id.write(out);
+                log_id.write(out);
             }
-            Err(StreamAppendError::HigherVote(vote)) => {
+            Err(AppendError::HigherVote(vote)) => {
                 out.push(2);
                 vote.write(out);
             }
@@ -143,8 +143,8 @@ impl FromWire for AppendResponse {
         let number = u64::decode_from(reader)?;
         let result = match u8::decode_from(reader)? {
             0 => Ok(Option::read(reader)?),
-            1 => Err(StreamAppendError::Conflict(LogId::read(reader)?)),
-            2 => Err(StreamAppendError::HigherVote(Vote::read(reader)?)),
+            1 => Err(AppendError::Conflict { log_id: LogId::read(reader)?, hint: None }),
+            2 => Err(AppendError::HigherVote(Vote::read(reader)?)),
             _ => return Err(DecodeError::Wrong("a response of an unknown kind")),
         };
         Ok(AppendResponse { number, result })
@@ -195,19 +195,47 @@ impl FromWire for Option<LogId> {
     }
 }
 
-impl ToWire for VoteRequest {
-    fn write(&self, out: &mut Vec<u8>) {
-        self.vote.write(out);
-        self.last_log_id.write(out);
-        self.leadership_transfer.put(out);
+/// A [`VoteRequest`] as it is sent. It does not name the leader that asked for the election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Candidacy {
+    pub vote: Vote,
+    pub last_log_id: Option<LogId>,
+    /// The leader of the previous term has asked for this election.
+    pub is_transfer: bool,
+}
+
+impl Candidacy {
+    pub fn of(request: &VoteRequest) -> Candidacy {
+        let is_transfer = request.leadership_transfer_from.is_some();
+        Candidacy { vote: request.vote, last_log_id: request.last_log_id, is_transfer }
+    }
+
+    /// The request for a voter whose vote is `current`. A term has one leader, so a transfer comes from the voter's own
+    /// leader if it is for the next term. Only then may it end the voter's lease.
+    pub fn to_request(self, current: Vote) -> VoteRequest {
+        let is_next_term = current.leader_id.term.checked_add(1) == Some(self.vote.leader_id.term);
+
+        let mut request = VoteRequest::new(self.vote, self.last_log_id);
+        request.leadership_transfer_from = (self.is_transfer && is_next_term).then_some(current);
+        request
     }
 }
 
-impl FromWire for VoteRequest {
-    fn read(reader: &mut Reader) -> Result<VoteRequest, DecodeError> {
-        let mut request = VoteRequest::new(Vote::read(reader)?, Option::read(reader)?);
-        request.leadership_transfer = bool::decode_from(reader)?;
-        Ok(request)
+impl ToWire for Candidacy {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.vote.write(out);
+        self.last_log_id.write(out);
+        self.is_transfer.put(out);
+    }
+}
+
+impl FromWire for Candidacy {
+    fn read(reader: &mut Reader) -> Result<Candidacy, DecodeError> {
+        Ok(Candidacy {
+            vote: Vote::read(reader)?,
+            last_log_id: Option::read(reader)?,
+            is_transfer: bool::decode_from(reader)?,
+        })
     }
 }
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use openraft::raft::{StreamAppendError, TransferLeaderError};
+use openraft::raft::{AppendError, TransferLeaderError};
 use proptest::prelude::*;
 
 use super::types::{AppendRequest, Entry, LogId, Payload, Vote, entry, membership_to, to_log_id};
 use super::wire::{
-    self, Append, AppendResponse, Offer, Piece, TransferRequest, TransferResponse, VoteRequest, VoteResponse,
+    self, Append, AppendResponse, Candidacy, Offer, Piece, TransferRequest, TransferResponse, VoteResponse,
 };
 use raft_log::{EntryId, Membership, Position, Proposal};
 
@@ -89,7 +89,7 @@ proptest! {
     #[test]
     fn append_responses_read_back(number: u64, id in id(), matched in proptest::option::of(id()), vote in vote()) {
         let results =
-            [Ok(matched), Err(StreamAppendError::Conflict(id)), Err(StreamAppendError::HigherVote(vote))];
+            [Ok(matched), Err(AppendError::Conflict { log_id: id, hint: None }), Err(AppendError::HigherVote(vote))];
         for result in results {
             let read: AppendResponse = wire::decode(wire::encode(&AppendResponse { number, result: result.clone() })).unwrap();
             prop_assert_eq!((read.number, read.result), (number, result));
@@ -98,9 +98,8 @@ proptest! {
 
     #[test]
     fn votes_read_back(vote in vote(), last in proptest::option::of(id()), flag: bool) {
-        let mut request = VoteRequest::new(vote, last);
-        request.leadership_transfer = flag;
-        prop_assert_eq!(wire::decode::<VoteRequest>(wire::encode(&request)).unwrap(), request);
+        let request = Candidacy { vote, last_log_id: last, is_transfer: flag };
+        prop_assert_eq!(wire::decode::<Candidacy>(wire::encode(&request)).unwrap(), request);
         let response = VoteResponse::new(vote, last, flag);
         prop_assert_eq!(wire::decode::<VoteResponse>(wire::encode(&response)).unwrap(), response);
     }
@@ -138,7 +137,7 @@ proptest! {
         let bytes = Bytes::from(bytes);
         let _ = wire::decode::<Append>(bytes.clone());
         let _ = wire::decode::<AppendResponse>(bytes.clone());
-        let _ = wire::decode::<VoteRequest>(bytes.clone());
+        let _ = wire::decode::<Candidacy>(bytes.clone());
         let _ = wire::decode::<VoteResponse>(bytes.clone());
         let _ = wire::decode::<TransferRequest>(bytes.clone());
         let _ = wire::decode::<TransferResponse>(bytes.clone());
@@ -174,6 +173,20 @@ fn a_snapshot_has_an_end() {
 fn another_version_is_named() {
     let mut frame = wire::encode_end(1).to_vec();
     frame[0] = 9;
-    let Err(error) = wire::decode::<VoteRequest>(frame.into()) else { panic!("read another version") };
+    let Err(error) = wire::decode::<Candidacy>(frame.into()) else { panic!("read another version") };
     assert_eq!(error.to_string(), "version 9 is not the version 1 that this member reads");
+}
+
+#[test]
+fn only_a_transfer_from_the_current_leader_ends_its_lease() {
+    let current = Vote::new_committed(5, 1);
+    let authority = |term, is_transfer| {
+        let candidacy = Candidacy { vote: Vote::new(term, 2), last_log_id: None, is_transfer };
+        candidacy.to_request(current).leadership_transfer_from
+    };
+
+    assert_eq!(authority(6, true), Some(current));
+    assert_eq!(authority(6, false), None);
+    assert_eq!(authority(5, true), None);
+    assert_eq!(authority(7, true), None);
 }

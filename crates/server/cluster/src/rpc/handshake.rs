@@ -206,7 +206,7 @@ fn random() -> io::Result<[u8; PROOF]> {
 }
 
 fn encode(value: &impl serde::Serialize) -> io::Result<Vec<u8>> {
-    postcard::to_stdvec(value).map_err(io::Error::other)
+    postcard::to_vec(value).map_err(io::Error::other)
 }
 
 fn decode<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, Failure> {

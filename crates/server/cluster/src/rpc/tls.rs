@@ -43,6 +43,10 @@ fn configs(files: &TlsFiles) -> Result<Configs, Error> {
     let roots = Arc::new(roots(&files.ca)?);
     let chain = certificates(&files.cert, "ssl-cert")?;
     let key = certificates::key(&files.key).map_err(|why| unusable(&files.key, "ssl-key", why))?;
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange, but aws-lc needs a larger C toolchain"
+    )]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let server = server(roots.clone(), chain.clone(), key.clone_key(), provider.clone())?;
     let client = client(roots, chain, key, provider)?;

@@ -167,7 +167,7 @@ struct CatalogSource {
 
 impl SnapshotSource for CatalogSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
-        let catalog = self.replicated.catalog.read_recursive();
+        let catalog = self.replicated.catalog.read();
         let entries = catalog.entries();
         let position = self.replicated.store.positions().applied.unwrap_or_default();
         drop(catalog);

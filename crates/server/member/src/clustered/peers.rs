@@ -99,7 +99,7 @@ pub async fn probe_all(member: Arc<Member>) {
 
 async fn probe(member: Arc<Member>, id: MemberId) {
     let mut direct_responses = 0;
-    for round in 0.. {
+    for round in 0..usize::MAX {
         let current = member.carrier.via(id);
         if !member.fetch_report(id).await || current.is_some() {
             let mut relays: Vec<MemberId> = member.probed_peers().into_iter().collect();

@@ -58,13 +58,13 @@ impl Destinations {
     }
 
     /// The shards that need a series, in ascending order.
-    pub fn shards(&self, measurement: &str, tags: &TagSet) -> SmallVec<[u32; 4]> {
+    pub fn shards(&self, measurement: &str, tags: &TagSet) -> SmallVec<u32, 4> {
         let counts = [measurement, ""].into_iter().filter_map(|name| self.counts.get(name));
         let shard = |destination: &Destination| match destination {
             Destination::Shard(shard) => *shard,
             Destination::ByTags(placement) => placement.shard(tags, self.shards),
         };
-        let mut shards: SmallVec<[u32; 4]> = counts.flat_map(BTreeMap::keys).map(shard).collect();
+        let mut shards: SmallVec<u32, 4> = counts.flat_map(BTreeMap::keys).map(shard).collect();
         shards.sort_unstable();
         shards.dedup();
         shards

@@ -171,7 +171,7 @@ impl Faults {
     }
 
     fn reading(&self) -> io::Result<()> {
-        match self.bad_reads.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)) {
+        match self.bad_reads.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)) {
             Ok(_) => Err(io::Error::from_raw_os_error(libc::EIO)),
             Err(_) => Ok(()),
         }

@@ -165,7 +165,7 @@ pub(crate) fn encode_marks(marks: impl Iterator<Item = (u64, u64)>) -> Vec<u8> {
 
 /// The pairs of group and purge mark in the payload of a [`Op::Marks`] record.
 pub(crate) fn decode_marks(payload: &[u8]) -> impl Iterator<Item = (u64, u64)> + '_ {
-    payload.chunks_exact(16).map(|pair| (u64_at(pair, 0), u64_at(pair, 8)))
+    payload.as_chunks::<16>().0.iter().map(|pair| (u64_at(pair, 0), u64_at(pair, 8)))
 }
 
 /// True for every header of this segment, even an incomplete one.

@@ -5,15 +5,15 @@ use smallvec::SmallVec;
 
 /// Iterates over the input of all parents as `(parent, position)`.
 pub struct InOrder<'a> {
-    ordinals: SmallVec<[&'a [u32]; 2]>,
-    next: SmallVec<[u32; 2]>,
+    ordinals: SmallVec<&'a [u32], 2>,
+    next: SmallVec<u32, 2>,
 }
 
 impl<'a> InOrder<'a> {
     /// Takes the ordinals of each parent's input, which must be sorted.
     pub fn new(ordinals: impl Iterator<Item = &'a [u32]>) -> InOrder<'a> {
-        let ordinals: SmallVec<[&[u32]; 2]> = ordinals.collect();
-        InOrder { next: SmallVec::from_elem(0, ordinals.len()), ordinals }
+        let ordinals: SmallVec<&[u32], 2> = ordinals.collect();
+        InOrder { next: smallvec::from_elem(0, ordinals.len()), ordinals }
     }
 }
 

@@ -138,7 +138,7 @@ proptest! {
                 expected.drain(..gone);
             }
             if kind == 3 {
-                let saved = postcard::to_allocvec(&kept).expect("plain values");
+                let saved = postcard::to_vec(&kept).expect("plain values");
                 kept = postcard::from_bytes(&saved).expect("what was saved");
             }
             prop_assert_eq!(kept.len(), expected.len());

@@ -111,7 +111,7 @@ pub fn count_inhibited(stats: &NodeStats, level: Level) {
     for counter in [operator::TRIGGERED, operator::OKS_TRIGGERED + level as usize] {
         let less = |count: u64| Some(count.saturating_sub(1));
         // `less` always returns a number, so this cannot fail.
-        let _ = stats.counters[counter].fetch_update(Relaxed, Relaxed, less);
+        let _ = stats.counters[counter].try_update(Relaxed, Relaxed, less);
     }
     stats.count(operator::INHIBITED, 1);
 }

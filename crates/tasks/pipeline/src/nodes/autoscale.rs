@@ -192,5 +192,5 @@ impl Definition for Autoscale {
 
 /// Encodes the response to a call: the number of replicas, or why it is not known.
 pub fn encode_response(outcome: &Result<i64, String>) -> Vec<u8> {
-    postcard::to_allocvec(outcome).expect("plain values always encode")
+    postcard::to_vec(outcome).expect("plain values always encode")
 }

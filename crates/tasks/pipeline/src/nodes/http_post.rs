@@ -169,7 +169,7 @@ fn parse(source: &str) -> Result<Template, String> {
 
 /// Encodes the response to a call of this node. The status 0 means that there was no response.
 pub fn encode_response(status: u16, body: &[u8]) -> Vec<u8> {
-    postcard::to_allocvec(&(status, body)).expect("plain values always encode")
+    postcard::to_vec(&(status, body)).expect("plain values always encode")
 }
 
 fn status_of(bytes: &[u8]) -> u16 {

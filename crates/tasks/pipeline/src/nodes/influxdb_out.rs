@@ -199,7 +199,7 @@ impl RejectedPoints {
 
 /// The response to a write.
 pub fn encode_response(outcome: &Result<(), RejectedPoints>) -> Vec<u8> {
-    postcard::to_allocvec(outcome).expect("plain values always encode")
+    postcard::to_vec(outcome).expect("plain values always encode")
 }
 
 impl Node for Operator {

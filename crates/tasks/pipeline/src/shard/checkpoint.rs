@@ -136,7 +136,7 @@ pub(super) fn with_number(mut key: Vec<u8>, number: u32) -> Vec<u8> {
 }
 
 pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("plain values always encode")
+    postcard::to_vec(value).expect("plain values always encode")
 }
 
 pub(super) fn decode<'a, T: Deserialize<'a>>(key: &[u8], bytes: &'a [u8]) -> Result<T, Error> {

@@ -25,7 +25,7 @@ impl RunningTask {
                 let key = with_number(with_number(traces_prefix(&self.task.id), node as u32), group);
                 match trace {
                     Some(trace) => {
-                        sink.put(key, postcard::to_allocvec(trace).expect("plain values always encode"))
+                        sink.put(key, postcard::to_vec(trace).expect("plain values always encode"))
                     }
                     None => sink.delete_prefix(key),
                 }

@@ -124,6 +124,6 @@ fn fingerprint(task: &Task, deadman: usize) -> u64 {
     let above = task.graph.above(deadman).into_iter();
     let calls: Vec<(&str, &str)> = above.map(|at| (nodes[at].kind.name, nodes[at].calls.as_str())).collect();
     let place = nodes[nodes[deadman].parents[0]].taps.iter().position(|tap| *tap == deadman);
-    let bytes = postcard::to_allocvec(&(dbrps, calls, place)).expect("plain values always encode");
+    let bytes = postcard::to_vec(&(dbrps, calls, place)).expect("plain values always encode");
     xxhash_rust::xxh3::xxh3_64(&bytes)
 }

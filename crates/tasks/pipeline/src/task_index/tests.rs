@@ -214,7 +214,7 @@ fn points_that_the_index_skips_show_that_a_filter_works() {
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
         start(&mut shard, &task);
         for (at, service) in (0..).zip(services) {
-            let tags = TagSet::new(Some(("s", *service)).filter(|_| !service.is_empty()));
+            let tags = TagSet::new((!service.is_empty()).then_some(("s", *service)));
             let new_series = vec![Series { origin: origin("m"), tags }];
             let runs = vec![run_of("m", vec![at], 1, 0)];
             let entry = Entry { clock: at.into(), first_series: at, new_series, runs, named: Vec::new() };

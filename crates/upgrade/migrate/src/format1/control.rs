@@ -60,7 +60,7 @@ fn read_run(old: &[u8]) -> Result<(u64, Vec<u8>)> {
 }
 
 fn encode_run(revision: u64, definition: &[u8]) -> Vec<u8> {
-    postcard::to_allocvec(&(ENCODING, revision, revision, definition)).expect("plain values always encode")
+    postcard::to_vec(&(ENCODING, revision, revision, definition)).expect("plain values always encode")
 }
 
 impl Migration<'_> {
@@ -113,7 +113,7 @@ mod tests {
     use model::{Level, TagSet};
 
     fn converted(old: impl serde::Serialize) -> Command {
-        Command::decode(&command(&postcard::to_allocvec(&(ENCODING, old)).unwrap()).unwrap()).unwrap()
+        Command::decode(&command(&postcard::to_vec(&(ENCODING, old)).unwrap()).unwrap()).unwrap()
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl Migration<'_> {
             // A checkpoint in transit becomes an entry without effect: the scripts that its states belong to may be gone.
             // A replica that misses it still has its own checkpoint and log, and requests a whole one later.
             kind::CHECKPOINT_PART | kind::CHECKPOINT => Ok((kind::CHECKPOINT_PART, Vec::new())),
-            _ => Err(postcard::Error::DeserializeBadEnum),
+            _ => Err(transcode::Error::UnknownVariant),
         }
     }
 

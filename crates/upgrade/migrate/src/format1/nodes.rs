@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
+use std::fmt::Display;
 use std::hash::Hash;
 
 /// Database, retention policy and measurement.
@@ -33,8 +34,11 @@ pub fn chunk(task: &Task, node: usize, old: &[u8], clock: Time) -> std::result::
         }
         (0..states).try_for_each(|_| state(t, task, node, clock))
     });
-    let checked = new.and_then(|new| operator.node.states().load(0, &new).map(|()| new));
-    checked.map_err(|error| format!("state of {}: {error}", task.names[node]))
+
+    let describe = |error: &dyn Display| format!("state of {}: {error}", task.names[node]);
+    let new = new.map_err(|error| describe(&error))?;
+    operator.node.states().load(0, &new).map_err(|error| describe(&error))?;
+    Ok(new)
 }
 
 fn state(t: &mut Transcoder<'_>, task: &Task, node: usize, clock: Time) -> Result {

@@ -70,7 +70,7 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
         let timelines: Vec<&Timeline> = states.iter().map(|memory| &memory.timeline).collect();
         let series: Vec<&[SeriesTiming]> =
             states.iter().map(|memory| memory.timeline.series.as_slice()).collect();
-        postcard::to_allocvec(&(timelines, warm_ups, series)).expect("plain values always encode")
+        postcard::to_vec(&(timelines, warm_ups, series)).expect("plain values always encode")
     },
     read: |states, bytes| {
         let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
@@ -81,7 +81,7 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
         let (warm_ups, rest): (Vec<(u32, WarmUp)>, _) =
             if rest.is_empty() { (Vec::new(), rest) } else { postcard::take_from_bytes(rest)? };
         for (at, warm_up) in warm_ups {
-            let memory = states.get_mut(at as usize).ok_or(postcard::Error::DeserializeBadEncoding)?;
+            let memory = states.get_mut(at as usize).ok_or("a warm-up has no state")?;
             memory.warm_up = Some(Box::new(warm_up));
         }
 

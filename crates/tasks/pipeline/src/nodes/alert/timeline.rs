@@ -223,7 +223,7 @@ mod tests {
     fn a_checkpoint_without_series_keeps_gaps_and_late_points() {
         let mut saved = Timeline::default();
         add_all(&mut saved, &[(1, 0), (1, 1)]);
-        let bytes = postcard::to_allocvec(&saved).unwrap();
+        let bytes = postcard::to_vec(&saved).unwrap();
 
         for (time, arrival) in [(0, Late), (2, InOrder), (60, AfterGap)] {
             let mut loaded: Timeline = postcard::from_bytes(&bytes).unwrap();

@@ -9,7 +9,7 @@ use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
-use crate::state::{States, Trailer};
+use crate::state::{LoadError, States, Trailer};
 use lambda::{Lambda, RowScope};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -96,10 +96,10 @@ impl Memory {
 
 fn write_trailer(states: &[&Memory]) -> Vec<u8> {
     let paused: Vec<_> = states.iter().map(|memory| memory.paused()).collect();
-    postcard::to_stdvec(&paused).expect("lists of names")
+    postcard::to_vec(&paused).expect("lists of names")
 }
 
-fn read_trailer(states: &mut [Memory], bytes: &[u8]) -> Result<(), postcard::Error> {
+fn read_trailer(states: &mut [Memory], bytes: &[u8]) -> Result<(), LoadError> {
     let paused: Vec<Vec<String>> = postcard::from_bytes(bytes)?;
     for (memory, names) in states.iter_mut().zip(paused) {
         for name in names {

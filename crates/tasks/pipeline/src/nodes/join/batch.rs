@@ -206,7 +206,7 @@ impl BatchOperator {
 struct MatchedRows {
     times: Vec<Time>,
     /// For each time the row of each batch, if it has one.
-    rows: Vec<SmallVec<[Option<u32>; 2]>>,
+    rows: Vec<SmallVec<Option<u32>, 2>>,
     /// Names of the fields that replace those of a missing point. They come from the first point that has
     /// fields.
     names: Vec<Name>,
@@ -220,9 +220,9 @@ impl MatchedRows {
     fn of(rules: &Rules, batches: &[Option<HeldBatch>]) -> MatchedRows {
         let mut zipped = MatchedRows { times: Vec::new(), rows: Vec::new(), names: Vec::new(), named: 0 };
         let len = |source: usize| batches[source].as_ref().map_or(0, |batch| batch.times.len());
-        let mut next: SmallVec<[usize; 2]> = SmallVec::from_elem(0, batches.len());
+        let mut next: SmallVec<usize, 2> = smallvec::from_elem(0, batches.len());
         loop {
-            let mut picked: SmallVec<[Option<u32>; 2]> = SmallVec::from_elem(None, batches.len());
+            let mut picked: SmallVec<Option<u32>, 2> = smallvec::from_elem(None, batches.len());
             let mut time: Option<Time> = None;
             for (source, batch) in batches.iter().enumerate() {
                 let Some(batch) = batch.as_ref() else { continue };

@@ -41,7 +41,7 @@ pub struct Arrival<P> {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OnBuffer<P> {
     /// The last time of each parent, and the clock of the entry that contained it.
-    marks: SmallVec<[Option<(Time, Time)>; 2]>,
+    marks: SmallVec<Option<(Time, Time)>, 2>,
     /// General points, each of which may be joined with any number of later specific ones.
     general: VecDeque<Arrival<P>>,
     /// Specific points for which no partner has come yet.
@@ -51,7 +51,7 @@ pub struct OnBuffer<P> {
 impl<P> OnBuffer<P> {
     pub fn new(sources: usize) -> OnBuffer<P> {
         OnBuffer {
-            marks: SmallVec::from_elem(None, sources),
+            marks: smallvec::from_elem(None, sources),
             general: VecDeque::new(),
             specific: VecDeque::new(),
         }

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Sets<P> {
     /// By parent.
-    heads: SmallVec<[Head; 2]>,
+    heads: SmallVec<Head, 2>,
     /// Sorted by time, then in the order in which they were begun. Of the sets of one time those
     /// that have a point of a given parent come first.
     queue: VecDeque<Set<P>>,
@@ -41,7 +41,7 @@ pub struct Set<P> {
     /// Number of points.
     filled: u32,
     /// The points by parent.
-    pub points: SmallVec<[Option<P>; 2]>,
+    pub points: SmallVec<Option<P>, 2>,
 }
 
 impl<P> Default for Sets<P> {

@@ -46,7 +46,7 @@ pub struct Series {
 
 impl Part {
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Part, String> {
@@ -57,7 +57,7 @@ impl Part {
 impl RecordedBatch {
     /// The response that delivers a batch to a node. `None` only ends the node's own queries.
     pub fn response(batch: Option<&RecordedBatch>, task: &Name, node: &Name) -> NodeResponse {
-        let bytes = postcard::to_allocvec(&batch).expect("plain values always encode");
+        let bytes = postcard::to_vec(&batch).expect("plain values always encode");
         NodeResponse { task: task.clone(), node: node.clone(), call: RECORDED, last: true, bytes }
     }
 }

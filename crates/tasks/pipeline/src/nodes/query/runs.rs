@@ -157,7 +157,7 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
     const TRAILER: Option<Trailer<Runs>> = Some(Trailer {
         write: |states| {
             let progress = states.first().map(|runs| runs.progress).unwrap_or_default();
-            postcard::to_allocvec(&progress).expect("plain values always encode")
+            postcard::to_vec(&progress).expect("plain values always encode")
         },
         read: |states, bytes| {
             if let Some(runs) = states.first_mut() {

@@ -133,7 +133,7 @@ fn next_of(cron: &Cron, time: Time, zone: &TimeZone) -> Option<Time> {
 }
 
 fn to_chrono(time: civil::DateTime) -> Option<NaiveDateTime> {
-    let seconds = time.to_zoned(TimeZone::UTC).ok()?.timestamp().as_second();
+    let seconds = time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp().as_second();
     Some(DateTime::from_timestamp(seconds, 0)?.naive_utc())
 }
 

@@ -79,7 +79,7 @@ impl Content {
 
     /// Encodes the content for a shard's log.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Content, String> {

@@ -48,7 +48,7 @@ impl Census {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     /// Unreadable bytes are a census to which no shard has responded.

@@ -76,7 +76,7 @@ pub struct End {
 impl Data {
     /// Adds the encoded data to others.
     pub fn encode(&self, to: &mut Vec<u8>) {
-        *to = postcard::to_extend(self, std::mem::take(to)).expect("plain values always encode");
+        postcard::to_extend(self, to).expect("plain values always encode");
     }
 
     /// Decodes everything that [`Self::encode`] has added.

@@ -42,7 +42,7 @@ impl Part {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Part, String> {
