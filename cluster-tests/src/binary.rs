@@ -7,13 +7,13 @@ use std::process::Command;
 /// Names another `kapacitord` to be tested.
 pub const OVERRIDE: &str = "FARAD_KAPACITORD";
 
-/// The directory that cargo builds to, such as `target/debug`: the test's own is in its `deps`.
+/// The directory that cargo builds to, such as `target/debug`: the test's own program is below its `build`.
 pub fn profile_directory() -> Outcome<PathBuf> {
     let own = std::env::current_exe().trying("find this test's own program")?;
-    let directory = own.parent().and_then(Path::parent);
+    let directory = own.ancestors().find(|path| path.ends_with("build")).and_then(Path::parent);
     directory
         .map(Path::to_owned)
-        .ok_or_else(|| Failure::broken(format!("{} has no directory", own.display())))
+        .ok_or_else(|| Failure::broken(format!("{} is not in a build directory of cargo", own.display())))
 }
 
 /// Returns the `kapacitord` that [`OVERRIDE`] names, or the one beside this test, which is built when
