@@ -21,9 +21,6 @@ pub(crate) static DICTIONARY: &str = "{&#34;Name&#34;:&#34;&#34;,&#34;TaskName&#
 /// Shorter records gain too little.
 const COMPRESSED_BYTES_MIN: usize = 512;
 
-/// No LZ4 block expands further.
-const EXPANSION_MAX: usize = 255;
-
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(128);
     bytes.push(FORMAT);
@@ -43,9 +40,7 @@ pub fn compress(plain: Vec<u8>) -> Vec<u8> {
 
 pub fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
     let Some((&COMPRESSED, rest)) = bytes.split_first() else { return decode_plain(what, bytes) };
-    let plain = block::uncompressed_size(rest).and_then(|(size, block)| {
-        block::decompress_with_dict(block, size.min(block.len() * EXPANSION_MAX), DICTIONARY.as_bytes())
-    });
+    let plain = block::decompress_size_prepended_with_dict(rest, DICTIONARY.as_bytes());
     decode_plain(what, &plain.map_err(|error| Error::damaged(what, error))?)
 }
 

@@ -9,6 +9,7 @@
 //! promise to keep its encoding.
 
 mod apply;
+mod changes;
 mod divergence;
 mod entries;
 mod error;
@@ -25,6 +26,7 @@ mod machine;
 mod marks;
 mod members;
 mod network;
+mod prefetch;
 mod pulse;
 mod recent;
 mod record;

@@ -4,12 +4,13 @@ use std::fs::File;
 use std::io;
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt};
+use futures::{Stream, TryStreamExt};
 use openraft::storage::{ApplyResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::watch;
 
-use super::entries::Fault;
+use super::entries::{Entries, Fault};
 use super::machine::{Machine, SnapshotSource};
+use super::prefetch::Restorer;
 use super::recent::{Budget, size};
 use super::spool::Spool;
 use super::types::{
@@ -17,7 +18,7 @@ use super::types::{
     position_of, stored_membership, to_log_id,
 };
 use raft_log::codec::DecodeError;
-use raft_log::{CommittedEntry, Content, EntryId, Membership, Position};
+use raft_log::{CommittedEntry, Content, Membership, Position};
 
 pub(crate) type Raft = openraft::Raft<Types, Applier>;
 
@@ -37,6 +38,7 @@ type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 pub(crate) struct Applier {
     machine: Box<dyn Machine>,
     group: u64,
+    log: Entries,
     fault: Fault,
     spool: Spool,
     applied: Option<LogId>,
@@ -48,6 +50,7 @@ impl Applier {
     pub(crate) fn new(
         machine: Box<dyn Machine>,
         group: u64,
+        log: Entries,
         fault: Fault,
         spool: Spool,
     ) -> Result<Applier, super::Error> {
@@ -57,17 +60,12 @@ impl Applier {
             None => (None, StoredMembership::default()),
         };
         let progress = watch::Sender::new(applied.map(|id| id.index()));
-        Ok(Applier { machine, group, fault, spool, applied, membership, progress })
+        Ok(Applier { machine, group, log, fault, spool, applied, membership, progress })
     }
 
     /// Watches the index of the last applied entry.
     pub(crate) fn progress(&self) -> watch::Receiver<Option<u64>> {
         self.progress.subscribe()
-    }
-
-    /// The last applied entry.
-    pub(crate) fn position(&self) -> Option<EntryId> {
-        self.applied.map(from_log_id)
     }
 
     fn fault(&self, doing: &str, error: impl std::fmt::Display) -> io::Error {
@@ -165,14 +163,18 @@ impl RaftStateMachine<Types> for Applier {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
         S: Stream<Item = io::Result<(Entry, Option<ApplyResponder<Types>>)>> + Unpin + Send,
     {
+        let outlines: Vec<_> = entries.try_collect().await?;
+        let end = outlines.last().map_or(0, |(last, _)| last.log_id.index() + 1);
+        let mut restorer = Restorer::new(self.log.clone(), end);
+
         let mut batch = Batch::default();
         let mut budget = Budget::new(APPLY_BYTES_MAX);
-        while let Some(item) = entries.next().await {
-            let (entry, responder) = item?;
+        for (outline, responder) in outlines {
+            let entry = restorer.restore(outline)?;
             if !budget.admit(size(&entry)) || batch.entries.len() == APPLY_ENTRIES_MAX {
                 self.apply_batch(std::mem::take(&mut batch)).await?;
                 budget = Budget::new(APPLY_BYTES_MAX);

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures::Stream;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::Mutex;
@@ -238,7 +239,7 @@ impl Entries {
         committed.map_or(Ok(()), |id| self.shared.marks.save_committed(id))
     }
 
-    fn fault(&self, doing: &str, error: impl std::fmt::Display) -> io::Error {
+    pub(super) fn fault(&self, doing: &str, error: impl std::fmt::Display) -> io::Error {
         self.shared.fault.note(self.shared.group, doing, error)
     }
 
@@ -258,6 +259,36 @@ impl Entries {
             }
         };
         self.shared.fault.retry_while_disk_full(self.shared.group, doing, attempt).await
+    }
+
+    /// The entries of `range`, without the bytes of their proposals. See [`super::prefetch`].
+    async fn read_outlines(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let mut outlines = Vec::new();
+        let mut next = range.start;
+        while next < range.end {
+            if !outlines.is_empty() {
+                // Heartbeats share this thread.
+                tokio::task::yield_now().await;
+            }
+
+            let mut piece = self.read_piece(next..range.end)?;
+            let Some(last) = piece.last() else { break };
+            next = last.log_id.index() + 1;
+
+            for entry in &mut piece {
+                if let Payload::Normal(data) = &mut entry.payload {
+                    data.0.bytes = Bytes::new();
+                }
+            }
+            outlines.append(&mut piece);
+        }
+        Ok(outlines)
+    }
+
+    /// Reads as much of the start of `range` as one read may.
+    pub(super) fn read_piece(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let end = range.end.min(range.start.saturating_add(READ_ENTRIES_MAX));
+        self.read(range.start, end, READ_BYTES_MAX)
     }
 
     /// Reads entries from `start` to `end` (exclusive): at least one, and more up to `bytes_max`. Returns
@@ -404,49 +435,20 @@ impl RaftLogReader<Types> for Entries {
         self.read(start, end, READ_BYTES_MAX)
     }
 
-    /// Reads the entries to apply piece by piece, because a member that catches up applies more than fits
-    /// into memory.
+    /// openraft calls this only for the entries to apply.
     async fn entries_stream<R>(&mut self, range: R) -> impl Stream<Item = io::Result<Entry>> + Send
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let Range { start, end } = half_open(&range);
-        Pieces { entries: self.clone(), next: start, end, piece: Vec::new().into_iter() }
+        let items = match self.read_outlines(half_open(&range)).await {
+            Ok(outlines) => outlines.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        };
+        futures::stream::iter(items)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
         Ok(self.vote())
-    }
-}
-
-struct Pieces {
-    entries: Entries,
-    next: u64,
-    end: u64,
-    piece: std::vec::IntoIter<Entry>,
-}
-
-impl Stream for Pieces {
-    type Item = io::Result<Entry>;
-
-    fn poll_next(
-        mut self: std::pin::Pin<&mut Self>,
-        _: &mut std::task::Context<'_>,
-    ) -> std::task::Poll<Option<io::Result<Entry>>> {
-        if self.piece.as_slice().is_empty() && self.next < self.end {
-            let end = self.end.min(self.next.saturating_add(READ_ENTRIES_MAX));
-            match self.entries.read(self.next, end, READ_BYTES_MAX) {
-                Ok(piece) => self.piece = piece.into_iter(),
-                Err(error) => {
-                    self.next = self.end;
-                    return std::task::Poll::Ready(Some(Err(error)));
-                }
-            }
-        }
-
-        let entry = self.piece.next();
-        self.next = entry.as_ref().map_or(self.end, |entry| entry.log_id.index() + 1);
-        std::task::Poll::Ready(entry.map(Ok))
     }
 }
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
 use openraft::raft::AppendError;
 use store::{Log, State};
 use tempfile::TempDir;
@@ -171,4 +171,23 @@ async fn a_commit_mark_counts_only_if_the_log_has_that_entry() {
         assert_eq!(group.applied(), applied, "{term}.{index}");
         group.stop().await;
     }
+}
+
+#[tokio::test]
+async fn an_append_from_the_same_leader_is_no_change() {
+    let dir = temporary_dir();
+    let group = start(&dir, open(&dir)).await;
+    let id = |index| EntryId { term: 1, index };
+    let mut changes = group.changes();
+
+    append(&group, None, &[1], id(0)).await;
+    while changes.next().await.unwrap().leader != Some(LEADER) {}
+    append(&group, Some(id(0)), &[1], id(1)).await;
+    changes.next().now_or_never();
+
+    for index in 2..5 {
+        append(&group, Some(id(index - 1)), &[1], id(index)).await;
+    }
+    assert!(changes.next().now_or_never().is_none());
+    group.stop().await;
 }

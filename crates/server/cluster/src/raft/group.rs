@@ -22,6 +22,7 @@ use tokio::sync::watch;
 
 use super::apply::Applier;
 use super::apply::Raft;
+use super::changes::watch_changes;
 use super::divergence::LeaderCheck;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
@@ -90,6 +91,7 @@ struct Inner {
     carrier: Arc<dyn Carrier>,
     entries: Entries,
     applied: watch::Receiver<Option<u64>>,
+    changed: watch::Receiver<()>,
     spool: Spool,
     fault: Fault,
     /// When the last message from a leader arrived; the start of the group if none has.
@@ -117,12 +119,11 @@ impl Group {
         let group = options.group;
         let fault = Fault::default();
         let spool = Spool::new(options.spool.clone(), group);
-        let applier = Applier::new(Box::new(machine), group, fault.clone(), spool.clone())?;
         let marks = Marks::new(state, group);
         options.joins &= marks.has_left()?;
 
         let config = Arc::new(config(&options)?);
-        let position = applier.position();
+        let position = machine.position().map(|position| position.id);
         let settled_log = Arc::clone(&log);
         let settled_marks = marks.clone();
         let settled =
@@ -140,18 +141,21 @@ impl Group {
             pause_max: options.timing.election.end.min(Duration::from_secs(1)),
         };
 
+        let applier = Applier::new(Box::new(machine), group, entries.clone(), fault.clone(), spool.clone())?;
         let applied = applier.progress();
         let raft = Raft::new(options.me, config, network, entries.clone(), applier);
         let raft = raft.await.map_err(|error| Error::Stopped { group, why: error.to_string() })?;
 
         let joining = JoinProgress::new(options.joins);
         let leader_check = LeaderCheck::new(raft.clone(), entries.clone());
+        let changed = watch_changes(&raft);
         let inner = Inner {
             options,
             raft,
             carrier,
             entries,
             applied,
+            changed,
             spool,
             fault,
             last_leader_contact: Arc::new(Mutex::new(Instant::now())),
@@ -404,6 +408,10 @@ impl Group {
         self.inner.fault.stalled()
     }
 
+    pub(crate) fn changed(&self) -> watch::Receiver<()> {
+        self.inner.changed.clone()
+    }
+
     pub(crate) fn last_leader_contact(&self) -> &Arc<Mutex<Instant>> {
         &self.inner.last_leader_contact
     }
@@ -455,7 +463,7 @@ fn config(options: &Options) -> Result<Config, Error> {
         election_timeout_max: election.end,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::Never,
-        // `pulse` purges instead. openraft's own policy would move the end of a pending `Group::purge` backwards.
+        // `pulse` purges instead.
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(QUEUE_MAX),
         // `pulse` sends the heartbeats.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use tokio::sync::watch;
 
 use super::group::Group;
-use super::types::Types;
 use crate::carrier::MemberId;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -177,13 +177,13 @@ impl Group {
 
     /// Watches for changes of term, role, leader or membership, and for the end of the group.
     pub fn changes(&self) -> Changes {
-        Changes { group: self.clone(), watch: self.raft().server_metrics(), ended: false }
+        Changes { group: self.clone(), watch: self.changed(), ended: false }
     }
 }
 
 pub struct Changes {
     group: Group,
-    watch: openraft::alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>,
+    watch: watch::Receiver<()>,
     ended: bool,
 }
 

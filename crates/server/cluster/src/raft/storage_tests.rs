@@ -5,9 +5,10 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use openraft::StorageError;
-use openraft::storage::RaftLogStorage;
+use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage};
 use openraft::testing::log::{StoreBuilder, Suite};
 use store::{Log, State};
 use tempfile::TempDir;
@@ -17,10 +18,12 @@ use super::apply::Applier;
 use super::entries::{Entries, Fault};
 use super::machine::{Machine, SnapshotSource};
 use super::marks::Marks;
+use super::prefetch::Restorer;
+use super::recent::size;
 use super::settle::settle;
 use super::spool::Spool;
-use super::types::{Types, to_log_id};
-use raft_log::{CommittedEntry, Content, EntryId, Membership, Position};
+use super::types::{Payload, Types, entry, to_log_id};
+use raft_log::{CommittedEntry, Content, EntryId, Membership, Position, Proposal};
 
 const GROUP: u64 = 7;
 
@@ -102,7 +105,7 @@ impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
         let marks = Marks::new(state, GROUP);
         let entries = Entries::open(log, marks, GROUP, self.sync, fault.clone()).unwrap();
         let spool = Spool::new(dir.path().join("spool"), GROUP);
-        let applier = Applier::new(Box::new(Place::default()), GROUP, fault, spool).unwrap();
+        let applier = Applier::new(Box::new(Place::default()), GROUP, entries.clone(), fault, spool).unwrap();
         Ok((dir, entries, applier))
     }
 }
@@ -368,4 +371,26 @@ async fn a_full_disk_is_waited_for_and_a_broken_one_is_not() {
         fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(full()))).await;
     assert!(stopped.is_err());
     assert!(fault.stalled().unwrap().contains("/full"));
+}
+
+#[tokio::test]
+async fn proposals_are_prefetched_without_their_bytes() {
+    let (_dir, mut log, _) = Builder { sync: false }.build().await.unwrap();
+    let proposal = |index: u64| {
+        let bytes = Bytes::from(vec![index as u8; 1 << 20]);
+        entry(EntryId { term: 1, index }, Payload::Normal(Proposal { kind: 1, bytes }.into()))
+    };
+    log.append((0..5).map(proposal), IOFlushed::noop()).await.unwrap();
+
+    let outlines: Vec<_> = log.entries_stream(0..5).await.try_collect().await.unwrap();
+    assert_eq!(outlines.len(), 5);
+    assert!(outlines.iter().map(size).sum::<usize>() < 1 << 20);
+
+    let mut restorer = Restorer::new(log, 6);
+    for (index, outline) in (0..).zip(outlines) {
+        assert!(restorer.restore(outline).unwrap() == proposal(index));
+    }
+
+    let empty = Payload::Normal(Proposal { kind: 1, bytes: Bytes::new() }.into());
+    assert!(restorer.restore(entry(EntryId { term: 2, index: 4 }, empty)).is_err());
 }

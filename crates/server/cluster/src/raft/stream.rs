@@ -66,9 +66,6 @@ enum Event {
 }
 
 /// Sends the requests and returns the responses. The stream ends after the first error.
-///
-/// The first request is awaited before the stream to the member is opened. openraft backs off inside the
-/// stream of requests, and would never do so if dialing failed before.
 pub(crate) async fn append<'a, S>(
     dialer: &'a mut Dialer,
     route: Route,
