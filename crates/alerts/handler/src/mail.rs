@@ -163,8 +163,10 @@ impl Session<'_> {
 
         if refused.len() < to.len() {
             self.connection.command(Data).await.map_err(|error| failed(&error))?;
-            // One write: a terminator that is written separately waits 40 ms for the server's delayed ACK.
-            self.connection.command(terminated(message)).await.map_err(|error| match failed(&error) {
+
+            // Every release has ended its messages with an empty line.
+            let message = [message, b"\r\n"].concat();
+            self.connection.message(&message).await.map_err(|error| match failed(&error) {
                 error if error.retryable => error,
                 error => error.caused_by(FailureCause::Content),
             })?;
@@ -175,11 +177,6 @@ impl Session<'_> {
 
 fn is_ascii(address: &Address) -> bool {
     address.user().is_ascii() && address.domain().is_ascii()
-}
-
-/// The message as `DATA` transmits it.
-fn terminated(message: &[u8]) -> String {
-    String::from_utf8_lossy(message).replace("\n.", "\n..") + "\r\n.\r\n"
 }
 
 fn code(error: &smtp::Error) -> Option<u16> {

@@ -85,6 +85,11 @@ mod tests {
     }
 
     #[test]
+    fn a_domain_may_have_an_underscore() {
+        assert_eq!(mailbox("ops@mail_relay.internal").expect("valid").email.domain(), "mail_relay.internal");
+    }
+
+    #[test]
     fn a_part_of_an_address_adds_no_recipient() {
         let mut list = MarkedText::new(Origin::Value, "a@other, b");
         assert_eq!(split_rendered(&list), ["a@other", "b"]);

@@ -78,6 +78,9 @@ impl Connector {
         let connected = timeout(CONNECT_TIMEOUT, connecting).await.map_err(io::Error::from);
         let socket = connected.flatten().map_err(io_failed)?;
 
+        // The terminator of a message is written separately, and would wait 40 ms for the server's delayed ACK.
+        socket.set_nodelay(true).map_err(io_failed)?;
+
         if self.server.security == Security::Implicit {
             return Ok((self.greet(self.encrypt(socket).await?).await?, None));
         }
