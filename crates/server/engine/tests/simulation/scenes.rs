@@ -443,13 +443,12 @@ fn a_new_member_that_lacks_its_own_admission_is_not_isolated() {
         let after = Duration::from_millis(300);
         let mut story = open_with(3, Sync::Always, Some(after)).await;
 
-        // The control log then takes more than one message.
-        for number in 0..300 {
-            let put = |engine: Arc<Engine>| async move {
-                engine.put_silence(silence(&format!("h{number}")), None).await.map(drop)
-            };
-            story.change(put).await.unwrap();
-        }
+        // The control log then takes more messages than can be in flight.
+        let fill = |engine: Arc<Engine>| async move {
+            let puts = (0..4500).map(|_| engine.put_silence(silence("h"), None));
+            futures::future::try_join_all(puts).await.map(drop)
+        };
+        story.change(fill).await.unwrap();
         story.define_tasks().await.unwrap();
 
         story.cluster.net.set_latency(Duration::from_millis(100));
