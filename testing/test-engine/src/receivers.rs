@@ -120,6 +120,14 @@ impl Receivers {
             .collect()
     }
 
+    /// [`Self::accepted`] without the notifications whose idempotency key has arrived before.
+    pub fn deduplicated(&self, receiver: &str) -> Vec<Notification> {
+        let mut keys = BTreeSet::new();
+        let mut distinct = self.accepted(receiver);
+        distinct.retain(|notification| keys.insert(notification.key.clone()));
+        distinct
+    }
+
     /// The levels of all notifications of one alert.
     pub fn levels(&self, receiver: &str, id: &str) -> Vec<String> {
         self.accepted(receiver)

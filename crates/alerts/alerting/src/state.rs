@@ -179,7 +179,7 @@ impl Alerting {
         receiver.flat_map(|receiver| self.outbox.pending(&receiver.topic, &receiver.handler, &key.group))
     }
 
-    pub fn has_queued(&self, key: &GroupKey) -> bool {
+    pub(crate) fn has_queued(&self, key: &GroupKey) -> bool {
         self.queued(key).next().is_some()
     }
 

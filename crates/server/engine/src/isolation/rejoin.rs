@@ -3,8 +3,6 @@
 
 use super::on_call::Phase;
 use crate::engine::Engine;
-use alerting::log::GroupKey;
-use alerting::results::Content;
 use alerting::view::Writers;
 use catalog::Command;
 use catalog::rejoin::Report;
@@ -19,7 +17,6 @@ use member::host::Host;
 use member::membership::WriteTarget;
 use member::wire::SettleStage;
 use shard::entry::group;
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
@@ -107,19 +104,8 @@ impl Engine {
                 .filter(|(key, content)| self.catalog().alerting().is_superseded(key, content, started)),
         );
 
-        self.wait_for_queues(&doubted).await;
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(RejoinSummary { points, differing: self.correct().await? })
-    }
-
-    /// Waits until the cluster has delivered its queued events of the `doubted` groups. A delivery ends a doubt, although the
-    /// receiver may ignore a backfilled event for its key.
-    async fn wait_for_queues(&self, doubted: &BTreeMap<GroupKey, Content>) {
-        let deadline = Instant::now() + IN_FLIGHT_TIMEOUT;
-        let has_queued = || doubted.keys().any(|key| self.catalog().alerting().has_queued(key));
-        while has_queued() && Instant::now() < deadline {
-            tokio::time::sleep(SETTLE_RETRY_DELAY).await;
-        }
     }
 
     /// Whether the cluster's deadmen would mistake the hosts whose points are being backfilled for silent ones.

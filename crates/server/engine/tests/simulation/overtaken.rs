@@ -5,10 +5,11 @@ use super::scenes::leader;
 use super::stage::Scene;
 use super::writers::write_lines;
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK, WARNING, point, silence};
-use test_support::until_async;
+use test_support::{until, until_async};
+
+const LATENCY: Duration = Duration::from_millis(100);
 
 /// Waits until the only field at the endpoint `n` of a task has this value.
 async fn wait_for_value(scene: &Scene, task: &'static str, expected: f64) {
@@ -132,23 +133,26 @@ fn new_writes_overtake_a_backfill_after_ten_seconds() {
     super::scene(async || assert_eq!(point_that_pages(Duration::from_secs(16)).await, 2));
 }
 
+/// Writes a point with a timestamp of its own, and waits until the receiver has its level.
+async fn notify(scene: &Scene, member: u64, host: &str, level: &str, second: u64) {
+    let client = scene.client(member);
+    let line = point("m", host, level, 1_700_000_000 + second);
+    until_async("a write", async || write_lines(&client, line.clone(), line.clone()).await).await;
+    scene.wait_for(&[host], level).await;
+}
+
 async fn recover_on_both_sides([first, second]: [u64; 2]) {
     let mut scene = Scene::open(3).await;
     scene.story.isolate(3).await;
     for (member, level, time) in [(first, CRITICAL, 1), (first, OK, 3), (second, WARNING, 2), (second, OK, 3)]
     {
-        let client = scene.client(member);
-        let line = point("m", "h", level, 1_700_000_000 + time);
-        until_async("a write", async || write_lines(&client, line.clone(), line.clone()).await).await;
-        scene.wait_for(&["h"], level).await;
+        notify(&scene, member, "h", level, time).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 
     scene.settle().await;
     for receiver in ["script", "topic", "published", "escalated", "grouped", "routed"] {
-        let mut keys = BTreeSet::new();
-        let mut distinct = scene.story.receivers.accepted(receiver);
-        distinct.retain(|notification| keys.insert(notification.key.clone()));
+        let distinct = scene.story.receivers.deduplicated(receiver);
         assert_eq!(distinct.last().unwrap().level, OK, "{distinct:#?}");
     }
     scene.story.close().await;
@@ -162,4 +166,44 @@ fn a_receiver_that_drops_the_isolated_members_copy_of_a_recovery_is_corrected() 
 #[test]
 fn a_receiver_that_drops_the_majoritys_copy_of_a_recovery_is_corrected() {
     super::scene(async || recover_on_both_sides([3, 1]).await);
+}
+
+/// An isolated member crashes before it has recorded a delivery, and the majority then sends the level of an older point. The
+/// backfill repeats the member's event under its key, and the receiver responds to that copy after `response_delay`.
+async fn repeat_an_unrecorded_event(scene: &mut Scene, host: &str, response_delay: Duration) {
+    let member = scene.owner(1, "main:t:alert2").await % 3 + 1;
+    scene.story.isolate(member).await;
+    scene.story.receivers.set_delay(Duration::from_secs(1));
+    notify(scene, member, host, CRITICAL, 2).await;
+    scene.kill(member).await;
+
+    scene.story.receivers.set_delay(Duration::ZERO);
+    notify(scene, member % 3 + 1, host, WARNING, 1).await;
+
+    scene.story.receivers.set_delay(response_delay);
+    scene.story.renew_hardware();
+    scene.story.cluster.net.set_latency(LATENCY);
+    scene.start(member).await;
+    until("the rejoin", || !scene.story.members[member as usize - 1].has_isolation_data()).await;
+
+    scene.story.receivers.set_delay(Duration::ZERO);
+    scene.settle().await;
+}
+
+/// The member doubts its delivery at the end of its rejoin. The responses come before, during and after that proposal.
+#[test]
+fn a_receiver_that_drops_a_backfilled_copy_is_corrected_whenever_it_responds() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        for hops in 3..10 {
+            let host = format!("h{hops}");
+            repeat_an_unrecorded_event(&mut scene, &host, LATENCY * hops).await;
+
+            let distinct = scene.story.receivers.deduplicated("script");
+            let of_host = distinct.iter().filter(|notification| notification.id == host);
+            let levels: Vec<&str> = of_host.map(|notification| notification.level.as_str()).collect();
+            assert_eq!(levels, [CRITICAL, WARNING, CRITICAL], "{host}");
+        }
+        scene.story.close().await;
+    });
 }

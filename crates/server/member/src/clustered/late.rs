@@ -30,6 +30,10 @@ const CORRECTION_MARGIN: Duration = Duration::from_secs(5);
 /// Members take turns, so that each sees the doubts of those before it.
 const TURN: Duration = Duration::from_secs(2);
 
+/// The revision of a doubt that no delivery makes stale. One that is recorded while the doubt is on its way proves nothing: it
+/// can be the backfilled copy of an event, which the receiver drops for its key.
+const NEVER_STALE: u64 = u64::MAX;
+
 /// Watches each member that is marked as down or stalled.
 pub async fn watch_late_deliveries(member: Arc<Member>) {
     // Until then, the member replays old changes.
@@ -118,11 +122,10 @@ impl Member {
     pub async fn doubt_deliveries(&self, member: MemberId, in_flight: Notifications) {
         let now = self.host.recovery.clock.wall();
         let limits = self.replicated().outbox_limits();
-        let revision = self.catalog().alerting().revision;
         let doubt = |(key, content)| PlanResult {
             key,
             at: now,
-            outcome: Outcome::Uncertain(Content { revision, ..content }),
+            outcome: Outcome::Uncertain(Content { revision: NEVER_STALE, ..content }),
         };
         let doubts = in_flight.into_iter().map(doubt).collect();
 
