@@ -120,6 +120,8 @@ counted! {
         ShiftedByMissingPoints,
         /// An event is missing, and an isolated member has sent a later one.
         MissingBeforeProvisional,
+        /// A level that has ended is missing: a rejoining member left its event to the backfill, and later points came first.
+        OvertakenInRejoin,
         /// An event first arrived after a later one from the other side of a partition.
         OutOfOrder,
         /// An event after a late point of its host has the right level, but another time, duration or sum.

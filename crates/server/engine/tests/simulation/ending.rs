@@ -217,6 +217,7 @@ impl Story {
         let evidence = Evidence {
             faults,
             merged: rejoins.merged,
+            undelivered: rejoins.undelivered,
             has_share: rejoins.has_share,
             late_since: self.late_since(),
             isolated_since: times_by_host(|writer| self.log.first_isolated(writer)),

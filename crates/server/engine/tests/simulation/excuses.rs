@@ -19,6 +19,9 @@ impl Excuse {
             Excuse::MissingBeforeProvisional => {
                 (AVAILABILITY, "that the member has sent or superseded are discarded")
             }
+            Excuse::OvertakenInRejoin => {
+                (AVAILABILITY, "A member rejoins with an event that it has not delivered")
+            }
             Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
             Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::SumOfShare => (AVAILABILITY, "skip the windows that its backfill closes"),
@@ -51,6 +54,7 @@ impl Excuse {
             | Excuse::ShiftedByLatePoints
             | Excuse::SumOfShare
             | Excuse::OutOfOrder => was_isolated,
+            Excuse::OvertakenInRejoin => Path::PointsOvertaken.times() > 0,
             Excuse::RepeatWithoutData => has_changed_owners,
             Excuse::HeldBeforeRecorded => has_changed_owners || Path::ProcessEnded.times() > 0,
             Excuse::RepeatAfterRename => {

@@ -50,6 +50,8 @@ pub struct Evidence {
     pub faults: Faults,
     /// The deliveries that rejoining members reported.
     pub merged: BTreeSet<EventKey>,
+    /// The events that rejoining members had not delivered.
+    pub undelivered: BTreeSet<EventKey>,
     /// A member has backfilled its points as a share. Alerts on sums skip the windows that these close.
     pub has_share: bool,
     /// The time of the first point that may have reached the cluster after a later one, by host.

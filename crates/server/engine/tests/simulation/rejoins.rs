@@ -12,6 +12,8 @@ use std::collections::BTreeSet;
 pub struct Rejoins {
     /// The deliveries to the sink that members had to merge into the cluster's log.
     pub merged: BTreeSet<EventKey>,
+    /// The events for the sink that members had not delivered, and left to the backfill.
+    pub undelivered: BTreeSet<EventKey>,
     /// A member has backfilled its points as a share.
     pub has_share: bool,
 }
@@ -40,11 +42,17 @@ impl Rejoins {
             let sent = of_sink.filter_map(|(_, entry)| entry.sent);
             seen.merged.extend(sent.map(|sent| event_key(&alert.state.id, sent.time, sent.level)));
         }
+
+        for delivery in catalog.deliveries().filter(|delivery| *delivery.handler.id == *SINK_HANDLER) {
+            let state = &delivery.event.state;
+            seen.undelivered.insert(event_key(&state.id, state.time, state.level));
+        }
         seen
     }
 
     pub fn include(&mut self, other: Rejoins) {
         self.merged.extend(other.merged);
+        self.undelivered.extend(other.undelivered);
         self.has_share |= other.has_share;
     }
 }

@@ -217,7 +217,9 @@ impl Comparison<'_> {
         }
     }
 
-    fn excuse_for_missing(&self, (id, time, level): &EventKey) -> Option<Excuse> {
+    fn excuse_for_missing(&self, key: &EventKey) -> Option<Excuse> {
+        let (id, time, level) = key;
+
         // The view is that of the whole member, so this includes hosts that are pinned beside writers that are not.
         let is_backfilled = self.isolated_since.is_some_and(|since| since <= time.as_str());
         if self.evidence.has_share && is_backfilled && id.starts_with("windows/") {
@@ -237,7 +239,21 @@ impl Comparison<'_> {
         // A partial view sends no lower level of an open incident.
         let before = self.expected.keys().rfind(|(_, since, _)| since < time);
         let is_lower = before.is_some_and(|(.., before)| before == CRITICAL && level != CRITICAL);
-        (is_lower && later.any(|other| other.is_provisional())).then_some(Excuse::MissingBeforeProvisional)
+        if is_lower && later.any(|other| other.is_provisional()) {
+            return Some(Excuse::MissingBeforeProvisional);
+        }
+
+        self.has_ended_undelivered(key).then_some(Excuse::OvertakenInRejoin)
+    }
+
+    /// Whether a rejoining member still had this event in its queue, and the alert has since left its level.
+    fn has_ended_undelivered(&self, key: &EventKey) -> bool {
+        let (id, time, level) = key;
+        let is_copy = |(copy_id, copy_time, copy_level): &EventKey| {
+            copy_id == id && copy_level == level && self.event_at(copy_time) == Some(key)
+        };
+        let has_ended = self.expected.keys().any(|(_, since, other)| since > time && other != level);
+        has_ended && self.evidence.undelivered.iter().any(is_copy)
     }
 
     /// A receiver that deduplicates by key must end with the alert's level.

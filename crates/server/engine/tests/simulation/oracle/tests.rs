@@ -48,6 +48,22 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
 }
 
 #[test]
+fn a_level_may_be_missing_only_if_it_was_undelivered_in_a_rejoin_with_late_points() {
+    let mut run = Run::new();
+    let warning = run.nth("levels/h0", 0).key.clone();
+    let critical = run.nth("levels/h0", 1).key.clone();
+    let is_accepted = |undelivered: &EventKey, evidence: Evidence| {
+        let evidence = Evidence { undelivered: [undelivered.clone()].into(), ..evidence };
+        let wrong = run.wrong(&evidence, |run| run.arrivals.retain(|arrival| arrival.key != critical));
+        !wrong.contains("never notified")
+    };
+
+    assert!(is_accepted(&critical, late_since("h0", "")));
+    assert!(!is_accepted(&critical, Evidence::default()));
+    assert!(!is_accepted(&warning, late_since("h0", "")));
+}
+
+#[test]
 fn a_late_point_excuses_only_the_later_events_of_its_host() {
     let mut run = Run::new();
     let evidence = late_since("h3", run.nth("windows/h3", 2).time());
