@@ -82,6 +82,7 @@ impl LeaderCheck {
         let empty = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let _response = self.raft.append_entries(empty).await.map_err(|_| Refusal::Stopped)?;
 
+        // The response is not needed: the member's own vote shows whether this one was accepted.
         let state = self.raft.with_raft_state(|state| (*state.vote_ref(), state.local_committed().copied()));
         let (own, committed) = state.await.map_err(|_| Refusal::Stopped)?;
         if own != vote {

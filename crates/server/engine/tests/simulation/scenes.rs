@@ -439,13 +439,15 @@ fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
 /// It has none of the tasks, so it would acknowledge their points and drop them.
 #[test]
 fn a_new_member_that_lacks_its_own_admission_is_not_isolated() {
+    /// More than a leader can have in flight to one follower: `IN_FLIGHT_MAX` messages of `MESSAGE_ENTRIES_MAX` entries.
+    const CONTROL_ENTRIES: usize = 4500;
+
     super::scene(async || {
         let after = Duration::from_millis(300);
         let mut story = open_with(3, Sync::Always, Some(after)).await;
 
-        // The control log then takes more messages than can be in flight.
         let fill = |engine: Arc<Engine>| async move {
-            let puts = (0..4500).map(|_| engine.put_silence(silence("h"), None));
+            let puts = (0..CONTROL_ENTRIES).map(|_| engine.put_silence(silence("h"), None));
             futures::future::try_join_all(puts).await.map(drop)
         };
         story.change(fill).await.unwrap();
