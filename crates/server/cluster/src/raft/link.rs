@@ -14,14 +14,11 @@ use crate::carrier::{Carrier, CarryError, Frames, MemberId, Topic};
 
 /// Capacity of the send queue, in frames.
 const SEND_QUEUE_MAX: usize = 16;
-/// The stream is closed when abandoned sessions have left more outstanding requests than this.
-const STALE_MAX: u64 = 16;
 
 pub(crate) struct Link {
     pub sent: mpsc::Sender<Bytes>,
     /// Never locked. The mutex only makes the stream `Sync`.
     pub received: Mutex<Frames>,
-    pub outstanding: u64,
 }
 
 /// Opens and keeps the stream to one member.
@@ -56,7 +53,7 @@ impl Dialer {
 
     /// Returns the stream, and opens one if there is none.
     pub(crate) async fn link(&mut self) -> Result<&mut Link, CarryError> {
-        if self.open.as_ref().is_some_and(|link| link.outstanding > STALE_MAX || link.sent.is_closed()) {
+        if self.open.as_ref().is_some_and(|link| link.sent.is_closed()) {
             self.open = None;
         }
         if self.open.is_none() {
@@ -85,7 +82,7 @@ impl Dialer {
             let stream = carrier.stream(to, topic, frames);
             PendingDial(tokio::spawn(async move {
                 let received = Mutex::new(stream.await?);
-                Ok(Link { sent, received, outstanding: 0 })
+                Ok(Link { sent, received })
             }))
         });
         let dialed = (&mut dialing.0).await;

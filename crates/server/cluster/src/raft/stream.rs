@@ -44,8 +44,6 @@ struct Session<'a, S> {
     held: Option<(AppendRequest, Instant)>,
     /// Responses that were not returned yet.
     ready: VecDeque<AppendResult>,
-    /// Responses to requests before this one belong to an earlier session.
-    first_number: u64,
     silent_since: Instant,
     ended: bool,
 }
@@ -79,7 +77,6 @@ where
     };
     dialer.link().await.map_err(|error| RpcError::Unreachable(Unreachable::new(&error)))?;
 
-    let first_number = dialer.number();
     let mut session = Session {
         dialer,
         route,
@@ -87,11 +84,10 @@ where
         in_flight: VecDeque::with_capacity(IN_FLIGHT_MAX),
         held: None,
         ready: VecDeque::new(),
-        first_number,
         silent_since: Instant::now(),
         ended: false,
     };
-    session.send(first_number, first, Vec::new()).await?;
+    session.send(first, Vec::new()).await?;
 
     Ok(futures::stream::unfold(session, async |mut session| {
         let response = session.next().await?;
@@ -104,12 +100,8 @@ impl<S> Session<'_, S>
 where
     S: Stream<Item = AppendRequest> + Send + Unpin + 'static,
 {
-    async fn send(
-        &mut self,
-        number: u64,
-        request: AppendRequest,
-        held: Vec<Option<LogId>>,
-    ) -> Result<(), RpcError> {
+    async fn send(&mut self, request: AppendRequest, held: Vec<Option<LogId>>) -> Result<(), RpcError> {
+        let number = self.dialer.number();
         let frame = wire::encode_append(number, &request);
         let silence = self.route.silence;
         let Some(link) = self.dialer.current() else {
@@ -119,7 +111,6 @@ where
         let sent = tokio::time::timeout(silence, link.sent.send(frame)).await;
         let error = match sent {
             Ok(Ok(())) => {
-                link.outstanding += 1;
                 if self.in_flight.is_empty() {
                     self.silent_since = Instant::now();
                 }
@@ -187,14 +178,12 @@ where
         }
 
         let held = self.held.take().map(|(held, _)| held.prev_log_id);
-        let number = self.dialer.number();
-        self.send(number, request, held.into_iter().collect()).await
+        self.send(request, held.into_iter().collect()).await
     }
 
     async fn send_held(&mut self) -> Result<(), RpcError> {
         let Some((request, _)) = self.held.take() else { return Ok(()) };
-        let number = self.dialer.number();
-        self.send(number, request, Vec::new()).await
+        self.send(request, Vec::new()).await
     }
 
     async fn event(&mut self) -> Option<Event> {
@@ -237,16 +226,9 @@ where
             Err(torn) => return Some(Err(broken(&format!("a response cannot be read: {torn}")))),
         };
 
-        if let Some(link) = self.dialer.current() {
-            link.outstanding = link.outstanding.saturating_sub(1);
-        }
-
         self.silent_since = Instant::now();
-        if number < self.first_number {
-            // A request of an abandoned session was refused, so this session would be refused, too.
-            return result.is_err().then(|| Err(broken("an earlier request was refused")));
-        }
 
+        // openraft abandons no session with requests in flight, so each response belongs to this one.
         let Some(request) = self.in_flight.pop_front().filter(|request| request.number == number) else {
             return Some(Err(broken("responses arrived out of order")));
         };
