@@ -4,7 +4,7 @@ use super::coverage::{Excuse, Path};
 use super::member::{Client, name};
 use super::oracle::{Evidence, Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
-use super::points::{self, ENDPOINTS, WRITERS, probe};
+use super::points::{ENDPOINTS, probe, times_by_host};
 use super::story::Story;
 use super::writers::write_lines;
 use std::collections::{BTreeMap, BTreeSet};
@@ -294,16 +294,6 @@ impl Story {
             member.kill(false).await;
         }
     }
-}
-
-/// Gives each host the time of the body that is chosen for its writer.
-fn times_by_host(body_of: impl Fn(u64) -> Option<u64>) -> BTreeMap<String, String> {
-    let mut times = BTreeMap::new();
-    for writer in 0..WRITERS {
-        let Some(body) = body_of(writer) else { continue };
-        times.extend(points::hosts(writer).map(|host| (format!("h{host}"), points::time(body))));
-    }
-    times
 }
 
 /// Keys and values of all that a member has agreed on, once it has rejoined and no notification is pending or held back.

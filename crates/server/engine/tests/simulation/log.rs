@@ -55,6 +55,11 @@ impl Log {
         self.0.first_isolated.lock()[writer as usize]
     }
 
+    /// The latest body of a writer that was acknowledged.
+    pub fn last_written(&self, writer: u64) -> Option<u64> {
+        self.0.written[writer as usize].load(Relaxed).checked_sub(1)
+    }
+
     /// Number of writes that were acknowledged.
     pub fn acknowledged(&self) -> u64 {
         self.0.acknowledged.load(Relaxed)

@@ -50,8 +50,8 @@ pub struct Evidence {
     pub faults: Faults,
     /// The deliveries that rejoining members reported.
     pub merged: BTreeSet<EventKey>,
-    /// The events that rejoining members had not delivered.
-    pub undelivered: BTreeSet<EventKey>,
+    /// The events that rejoining members had not delivered, each with the time of its host's latest point by then.
+    pub undelivered: BTreeMap<EventKey, String>,
     /// A member has backfilled its points as a share. Alerts on sums skip the windows that these close.
     pub has_share: bool,
     /// The time of the first point that may have reached the cluster after a later one, by host.

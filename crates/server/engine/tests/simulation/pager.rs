@@ -8,6 +8,7 @@ mod pending;
 mod rules;
 mod team;
 
+use super::log::Log;
 use super::rejoins::Rejoins;
 use super::story::Story;
 use alerting::log::ListedAlert;
@@ -175,7 +176,11 @@ async fn observe(team: Arc<Team>) {
         sleep(TICK).await;
         team.judge.lock().model();
         let clients = team.clients.lock().clone();
-        let views = join_all(clients.iter().map(|client| client.ask(async |engine| view(&engine)))).await;
+        let asked = clients.iter().map(|client| {
+            let log = team.log.clone();
+            client.ask(async move |engine| view(&engine, &log))
+        });
+        let views = join_all(asked).await;
         team.judge.lock().observe(views.into_iter().flatten().collect());
     }
 }
@@ -196,7 +201,7 @@ fn listings(catalog: &Catalog, (rule, host): AlertId) -> impl Iterator<Item = &L
         .filter(move |listed| *listed.key.task == *RULES[rule].0 && *listed.key.id == *host_name(host))
 }
 
-fn view(engine: &Engine) -> View {
+fn view(engine: &Engine, log: &Log) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
         let (task, topic) = RULES[rule];
         let catalog = engine.catalog();
@@ -223,6 +228,6 @@ fn view(engine: &Engine) -> View {
         logged: alert_ids().filter(is_logged).collect(),
         alerts: alert_ids().map(state).collect(),
         pending: Pending::of(engine),
-        rejoin: Rejoins::of(engine),
+        rejoin: Rejoins::of(engine, log),
     }
 }

@@ -2,6 +2,7 @@
 //! reference serves all.
 
 use engine::NewTask;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use test_engine::receivers::TOPIC;
 use test_support::chance::Chance;
@@ -112,6 +113,16 @@ pub fn hosts(writer: u64) -> std::ops::Range<u64> {
 /// The time of a body, as events show it.
 pub fn time(number: u64) -> String {
     jiff::Timestamp::from_second((START + number) as i64).expect("a time").to_string()
+}
+
+/// Gives each host the time of the body that is chosen for its writer.
+pub fn times_by_host(body_of: impl Fn(u64) -> Option<u64>) -> BTreeMap<String, String> {
+    let mut times = BTreeMap::new();
+    for writer in 0..WRITERS {
+        let Some(body) = body_of(writer) else { continue };
+        times.extend(hosts(writer).map(|host| (format!("h{host}"), time(body))));
+    }
+    times
 }
 
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.

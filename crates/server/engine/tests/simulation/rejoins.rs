@@ -1,19 +1,20 @@
 //! What members were seen to hold once they had stopped notifying to rejoin. The oracle's excuses need it as evidence.
 
+use super::log::Log;
 use super::oracle::EventKey;
-use super::points::SINK_HANDLER;
+use super::points::{SINK_HANDLER, times_by_host};
 use alerting::view::Writers;
 use catalog::rejoin::Report;
 use engine::Engine;
 use model::{Level, Time};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Default)]
 pub struct Rejoins {
     /// The deliveries to the sink that members had to merge into the cluster's log.
     pub merged: BTreeSet<EventKey>,
-    /// The events for the sink that members had not delivered, and left to the backfill.
-    pub undelivered: BTreeSet<EventKey>,
+    /// The events for the sink that members had not delivered, each with the time of its host's latest point by then.
+    pub undelivered: BTreeMap<EventKey, String>,
     /// A member has backfilled its points as a share.
     pub has_share: bool,
 }
@@ -24,7 +25,7 @@ pub fn event_key(id: &str, time: Time, level: Level) -> EventKey {
 }
 
 impl Rejoins {
-    pub fn of(engine: &Engine) -> Rejoins {
+    pub fn of(engine: &Engine, log: &Log) -> Rejoins {
         let mut seen = Rejoins::default();
         let Some(rejoining) =
             engine.isolated_engine().filter(|isolated| !isolated.host.replicated.is_delivering())
@@ -43,9 +44,12 @@ impl Rejoins {
             seen.merged.extend(sent.map(|sent| event_key(&alert.state.id, sent.time, sent.level)));
         }
 
+        let latest_points = times_by_host(|writer| log.last_written(writer));
         for delivery in catalog.deliveries().filter(|delivery| *delivery.handler.id == *SINK_HANDLER) {
             let state = &delivery.event.state;
-            seen.undelivered.insert(event_key(&state.id, state.time, state.level));
+            if let Some(latest) = state.id.split_once('/').and_then(|(_task, host)| latest_points.get(host)) {
+                seen.undelivered.insert(event_key(&state.id, state.time, state.level), latest.clone());
+            }
         }
         seen
     }

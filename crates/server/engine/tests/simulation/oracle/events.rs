@@ -246,14 +246,12 @@ impl Comparison<'_> {
         self.has_ended_undelivered(key).then_some(Excuse::OvertakenInRejoin)
     }
 
-    /// Whether a rejoining member still had this event in its queue, and the alert has since left its level.
+    /// Whether a rejoining member still had this event in its queue when the points had left its level.
     fn has_ended_undelivered(&self, key: &EventKey) -> bool {
-        let (id, time, level) = key;
-        let is_copy = |(copy_id, copy_time, copy_level): &EventKey| {
-            copy_id == id && copy_level == level && self.event_at(copy_time) == Some(key)
-        };
-        let has_ended = self.expected.keys().any(|(_, since, other)| since > time && other != level);
-        has_ended && self.evidence.undelivered.iter().any(is_copy)
+        self.evidence.undelivered.iter().any(|((id, time, level), latest_point)| {
+            let is_copy = *id == key.0 && *level == key.2 && self.event_at(time) == Some(key);
+            is_copy && latest_point > time && self.level_at(latest_point) != level
+        })
     }
 
     /// A receiver that deduplicates by key must end with the alert's level.

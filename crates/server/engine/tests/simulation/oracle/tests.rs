@@ -48,19 +48,22 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
 }
 
 #[test]
-fn a_level_may_be_missing_only_if_it_was_undelivered_in_a_rejoin_with_late_points() {
+fn a_level_may_be_missing_only_if_it_ended_undelivered_in_a_rejoin_with_late_points() {
     let mut run = Run::new();
-    let warning = run.nth("levels/h0", 0).key.clone();
-    let critical = run.nth("levels/h0", 1).key.clone();
-    let is_accepted = |undelivered: &EventKey, evidence: Evidence| {
-        let evidence = Evidence { undelivered: [undelivered.clone()].into(), ..evidence };
-        let wrong = run.wrong(&evidence, |run| run.arrivals.retain(|arrival| arrival.key != critical));
-        !wrong.contains("never notified")
+    let [earlier, critical, later] = [0, 1, 2].map(|n| run.nth("levels/h0", n).key.clone());
+    let is_accepted = |undelivered: &EventKey, latest_point: &str, evidence: Evidence| {
+        let undelivered = [(undelivered.clone(), latest_point.to_owned())].into();
+        let lose = |run: &mut Run| run.arrivals.retain(|arrival| arrival.key != critical);
+        !run.wrong(&Evidence { undelivered, ..evidence }, lose).contains("never notified")
     };
 
-    assert!(is_accepted(&critical, late_since("h0", "")));
-    assert!(!is_accepted(&critical, Evidence::default()));
-    assert!(!is_accepted(&warning, late_since("h0", "")));
+    assert!(is_accepted(&critical, &later.1, late_since("h0", "")));
+    assert!(!is_accepted(&critical, &later.1, Evidence::default()));
+    assert!(!is_accepted(&earlier, &later.1, late_since("h0", "")));
+
+    let while_critical = points::time(30);
+    assert!(critical.1 < while_critical && while_critical < later.1);
+    assert!(!is_accepted(&critical, &while_critical, late_since("h0", "")));
 }
 
 #[test]
