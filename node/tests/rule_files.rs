@@ -619,6 +619,16 @@ fn shadow_mode_neither_notifies_nor_writes() {
 }
 
 #[test]
+fn compare_waits_for_a_server_that_is_briefly_unavailable() {
+    let setup = Setup::start("", &["-shadow"]);
+    setup.store.set_firing("DiskFull", &[]);
+    setup.store.refuse_rules_once();
+
+    let (code, compared) = kapacitorctl(&setup.site, &["compare", "-for", "100ms", &setup.store.url()]);
+    assert!(code != 1 && compared.contains("DiskFull"), "{compared}");
+}
+
+#[test]
 fn the_end_of_a_trial_repeats_no_page_of_prometheus() {
     let setup = Setup::start("trial = true", &[]);
     setup.store.set("disk_used > 90", &[("db1", 95.0), ("db2", 95.0)]);

@@ -5,6 +5,12 @@ use model::TagSet;
 use reqwest::StatusCode;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Farad responds with 503 until a rule group that was just applied, or has moved, runs in its shard.
+const UNAVAILABLE_MAX: Duration = Duration::from_secs(5);
+
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Whether a server lacks Kapacitor's API, and has that of Prometheus.
 pub fn is_prometheus(client: &Client) -> bool {
@@ -33,7 +39,16 @@ pub fn alerting_rules(client: &Client) -> Result<Vec<(Value, f64)>, ClientError>
 }
 
 fn list(client: &Client, path: &str, name: &str, query: &[(&str, &str)]) -> Result<Vec<Value>, ClientError> {
-    crate::client::decode(client.json(path, query)?["data"][name].take())
+    let deadline = Instant::now() + UNAVAILABLE_MAX;
+    loop {
+        let response = client.json(path, query);
+        let is_unavailable =
+            matches!(response, Err(ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, .. }));
+        if !is_unavailable || Instant::now() >= deadline {
+            return crate::client::decode(response?["data"][name].take());
+        }
+        std::thread::sleep(RETRY_DELAY);
+    }
 }
 
 fn labels(alert: &Value) -> TagSet {

@@ -50,6 +50,8 @@ struct State {
     /// As a Prometheus with rules of its own.
     rules: Vec<Value>,
     alerts: Vec<Value>,
+    /// The next request for the rules gets 503.
+    is_starting: bool,
 }
 
 pub struct FakeStore {
@@ -67,6 +69,7 @@ impl State {
             "/api/v1/query" => self.query(request, "vector"),
             "/api/v1/query_range" => self.query(request, "matrix"),
             "/api/v1/write" => self.write(request),
+            "/api/v1/rules" if std::mem::take(&mut self.is_starting) => Response::status(503),
             "/api/v1/rules" => success(json!({"groups": [{"interval": 1, "rules": self.rules}]})),
             "/api/v1/alerts" => success(json!({"alerts": self.alerts})),
             _ => Response::new(404, &[], "404 page not found\n"),
@@ -148,6 +151,10 @@ impl FakeStore {
         let mut state = self.state();
         state.rules = vec![json!({"name": rule})];
         state.alerts = hosts.iter().map(alert).collect();
+    }
+
+    pub fn refuse_rules_once(&self) {
+        self.state().is_starting = true;
     }
 
     pub fn fail_queries(&self, status: Option<u16>) {
