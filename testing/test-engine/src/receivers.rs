@@ -137,6 +137,12 @@ impl Receivers {
             .collect()
     }
 
+    /// [`Self::levels`] as a receiver that deduplicates by key sees them.
+    pub fn deduplicated_levels(&self, receiver: &str, id: &str) -> Vec<String> {
+        let of_alert = self.deduplicated(receiver).into_iter().filter(|notification| notification.id == id);
+        of_alert.map(|notification| notification.level).collect()
+    }
+
     /// [`Self::levels`] without repetitions.
     pub fn changes(&self, receiver: &str, id: &str) -> Vec<String> {
         let mut levels = self.levels(receiver, id);

@@ -267,7 +267,7 @@ impl Engine {
             options.log_segment_bytes =
                 options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));
             options.past_log_bytes_max = 0;
-            options.provisional = Some(ProvisionalOptions { log_bytes_max, quiet });
+            options.provisional = Some(ProvisionalOptions { log_bytes_max, quiet, is_resumed });
             let isolated = Engine::open(options, data_dir).map_err(Failure::transient)?;
 
             if is_resumed {

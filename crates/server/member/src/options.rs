@@ -129,6 +129,8 @@ pub struct ProvisionalOptions {
     pub log_bytes_max: u64,
     /// Backfill only: no timers run and no notifications are sent.
     pub quiet: bool,
+    /// The data is from before a restart.
+    pub is_resumed: bool,
 }
 
 /// Lower bound of the default per-shard task memory, because machines with many cores and little memory have many shards.

@@ -39,6 +39,8 @@ pub struct ReplicatedState {
     pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
     pub notifier: Notifier,
+    /// In an isolated member, the queued events of which a failed attempt may have arrived. Its rejoin doubts them.
+    pub uncertain_deliveries: Mutex<BTreeSet<DeliveryId>>,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
     /// Like `applied`, but it skips alert traffic, unless that changes the resets of alert nodes.
@@ -101,6 +103,7 @@ impl ReplicatedState {
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             leases: Leases::new(&catalog),
             in_flight: InFlightElsewhere::new(me),
+            uncertain_deliveries: Mutex::default(),
             catalog: CatalogLock::new(catalog),
             store,
             unreadable: OnceLock::new(),

@@ -83,6 +83,7 @@ pub async fn report(
     mut flush_requests: mpsc::Receiver<oneshot::Sender<()>>,
 ) {
     let replicated = &host.replicated;
+    let is_isolated = host.options.provisional.is_some();
     let mut results = Results::default();
     let mut read_at = 0;
     let mut proposing = std::pin::pin!(Fuse::terminated());
@@ -99,6 +100,10 @@ pub async fn report(
                     }
                     match attempt_of(&report) {
                         (id, attempt) if id.is_planned() => replicated.notifier.attempted(id, attempt),
+                        (id, Attempt::Failed { may_have_arrived: true, .. }) if is_isolated => {
+                            replicated.uncertain_deliveries.lock().insert(id);
+                            results.add(report);
+                        }
                         _ => results.add(report),
                     }
                 }

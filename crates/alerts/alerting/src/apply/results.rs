@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 impl Alerting {
     /// `None` if the handler was deleted.
-    pub(crate) fn key_of(&self, delivery: &Delivery) -> Option<GroupKey> {
+    pub fn key_of(&self, delivery: &Delivery) -> Option<GroupKey> {
         let id = self.topics.shared_id(&delivery.topic, &delivery.event.state.id);
         self.log.key(&delivery.topic, &delivery.handler.id, &id)
     }

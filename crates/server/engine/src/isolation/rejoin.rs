@@ -3,6 +3,8 @@
 
 use super::on_call::Phase;
 use crate::engine::Engine;
+use alerting::log::GroupKey;
+use alerting::results::Content;
 use alerting::view::Writers;
 use catalog::Command;
 use catalog::rejoin::Report;
@@ -17,6 +19,7 @@ use member::host::Host;
 use member::membership::WriteTarget;
 use member::wire::SettleStage;
 use shard::entry::group;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
@@ -76,10 +79,7 @@ impl Engine {
             }
         };
 
-        // A member that has restarted does not know what became of its last attempts.
-        let has_restarted = isolated.options().is_quiet();
-        let in_flight = || isolated.catalog().alerting().possibly_in_flight(self.now(), |_| has_restarted);
-        let mut doubted = in_flight();
+        let mut doubted = unrecorded_attempts(isolated, self.now());
         doubted.retain(|key, content| self.catalog().alerting().is_contradicted(key, content, fork));
 
         let points = tokio::select! {
@@ -99,7 +99,7 @@ impl Engine {
 
         let started = self.now() - self.started.elapsed().as_nanos() as i64;
         doubted.extend(
-            in_flight()
+            unrecorded_attempts(isolated, self.now())
                 .into_iter()
                 .filter(|(key, content)| self.catalog().alerting().is_superseded(key, content, started)),
         );
@@ -295,6 +295,25 @@ impl Engine {
         self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
         Ok(differing.len() as u64)
     }
+}
+
+/// The notifications of an isolated engine that may have arrived, although its log lacks them.
+fn unrecorded_attempts(isolated: &Engine, now: model::Time) -> BTreeMap<GroupKey, Content> {
+    let in_flight = isolated.deliverer.in_flight();
+    let catalog = isolated.catalog();
+    let mut pending = catalog.alerting().possibly_in_flight(now, |_| true);
+
+    // A member that has restarted does not know which of them it has attempted.
+    if isolated.options().provisional.is_some_and(|provisional| provisional.is_resumed) {
+        return pending;
+    }
+
+    let uncertain = isolated.host.replicated.uncertain_deliveries.lock().clone();
+    let failed = catalog.deliveries().filter(|delivery| uncertain.contains(&delivery.id));
+    let attempted: BTreeSet<GroupKey> =
+        failed.chain(in_flight).filter_map(|delivery| catalog.alerting().key_of(&delivery)).collect();
+    pending.retain(|key, _| attempted.contains(key));
+    pending
 }
 
 /// Skips the entries that were purged to stay within the log's size limit.

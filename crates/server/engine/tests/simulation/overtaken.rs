@@ -4,9 +4,9 @@ use super::member::{SHARDS, name};
 use super::scenes::leader;
 use super::stage::Scene;
 use super::writers::write_lines;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::time::Duration;
-use test_engine::receivers::{CRITICAL, OK, WARNING, point, silence};
+use test_engine::receivers::{CRITICAL, OK, TOPIC, WARNING, handler, point, silence};
 use test_support::{until, until_async};
 
 const LATENCY: Duration = Duration::from_millis(100);
@@ -134,7 +134,7 @@ fn new_writes_overtake_a_backfill_after_ten_seconds() {
 }
 
 /// Writes a point with a timestamp of its own, and waits until the receiver has its level.
-async fn notify(scene: &Scene, member: u64, host: &str, level: &str, second: u64) {
+pub async fn notify(scene: &Scene, member: u64, host: &str, level: &str, second: u64) {
     let client = scene.client(member);
     let line = point("m", host, level, 1_700_000_000 + second);
     until_async("a write", async || write_lines(&client, line.clone(), line.clone()).await).await;
@@ -199,11 +199,48 @@ fn a_receiver_that_drops_a_backfilled_copy_is_corrected_whenever_it_responds() {
             let host = format!("h{hops}");
             repeat_an_unrecorded_event(&mut scene, &host, LATENCY * hops).await;
 
-            let distinct = scene.story.receivers.deduplicated("script");
-            let of_host = distinct.iter().filter(|notification| notification.id == host);
-            let levels: Vec<&str> = of_host.map(|notification| notification.level.as_str()).collect();
+            let levels = scene.story.receivers.deduplicated_levels("script", &host);
             assert_eq!(levels, [CRITICAL, WARNING, CRITICAL], "{host}");
         }
         scene.story.close().await;
     });
+}
+
+/// The receiver `slow` accepts an isolated member's event, but does not respond before the rejoin.
+async fn rejoin_without_a_response(timeout: &str) {
+    let mut scene = Scene::open(3).await;
+    let options = json!({"url": scene.story.receivers.url("slow"), "timeout": timeout});
+    scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
+    scene.story.prepare().await.unwrap();
+    scene.story.isolate(3).await;
+
+    let receivers = &scene.story.receivers;
+    receivers.set_delay(Duration::from_secs(25));
+    notify(&scene, 3, "h", CRITICAL, 2).await;
+    receivers.wait_for("slow", "h", CRITICAL).await;
+
+    // Retries must not reach the receiver, or the member would record the delivery.
+    receivers.set_down(true);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    simulator::set_offline(3, true);
+    receivers.set_down(false);
+    receivers.set_delay(Duration::ZERO);
+    notify(&scene, 1, "h", WARNING, 1).await;
+    receivers.wait_for("slow", "h", WARNING).await;
+
+    scene.story.cluster.net.heal();
+    until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
+    scene.settle().await;
+    assert_eq!(scene.story.receivers.deduplicated_levels("slow", "h"), [CRITICAL, WARNING, CRITICAL]);
+    scene.story.close().await;
+}
+
+#[test]
+fn an_attempt_that_is_still_in_flight_at_the_rejoin_is_doubted() {
+    super::scene(async || rejoin_without_a_response("1h").await);
+}
+
+#[test]
+fn an_attempt_that_has_timed_out_before_the_rejoin_is_doubted() {
+    super::scene(async || rejoin_without_a_response("500ms").await);
 }

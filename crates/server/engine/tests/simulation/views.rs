@@ -2,6 +2,7 @@
 
 use super::freshness::{DELAY, with_timers};
 use super::on_call::accepts_direct_and_proxied;
+use super::overtaken::notify;
 use super::points::task;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::story::Story;
@@ -162,6 +163,31 @@ fn a_member_with_a_share_of_the_points_sends_one_duplicate_of_each_new_incident(
         fleet.assert_changes("h0", &[CRITICAL, OK]);
         fleet.assert_changes("h1", &[CRITICAL]);
         assert_eq!(fleet.scene.story.receivers.levels("script", "h2"), [CRITICAL, CRITICAL, OK, OK]);
+        fleet.scene.story.close().await;
+    });
+}
+
+#[test]
+fn an_attempt_from_before_a_restart_is_doubted_although_a_partial_view_does_not_repeat_it() {
+    super::scene(async || {
+        let mut fleet = Fleet::open().await;
+        fleet.cut_off_third().await;
+        fleet.scene.story.receivers.set_delay(Duration::from_secs(1));
+        notify(&fleet.scene, 3, "rare", CRITICAL, 101).await;
+        fleet.scene.kill(3).await;
+
+        fleet.scene.story.receivers.set_delay(Duration::ZERO);
+        notify(&fleet.scene, 1, "rare", WARNING, 100).await;
+        fleet.run(15, TO_MAJORITY).await;
+
+        fleet.scene.start(3).await;
+        fleet.scene.client(3).until_isolated().await;
+        fleet.run(5, TO_MAJORITY).await;
+        assert_eq!(fleet.provisional("script"), ["rare CRITICAL"]);
+
+        fleet.rejoin().await;
+        let levels = fleet.scene.story.receivers.deduplicated_levels("script", "rare");
+        assert_eq!(levels, [CRITICAL, WARNING, CRITICAL]);
         fleet.scene.story.close().await;
     });
 }
