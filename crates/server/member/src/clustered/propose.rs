@@ -41,6 +41,7 @@ impl Member {
         let begun = Instant::now();
         let mut last = String::new();
         while begun.elapsed() < REQUEST_TIMEOUT {
+            let leader = self.control_leader();
             match self.propose_once(command).await {
                 ProposeResponse::Done(Ok(applied)) => {
                     self.wait_applied(applied.index, RESPONSE_TIMEOUT).await;
@@ -56,7 +57,7 @@ impl Member {
                 ProposeResponse::NotLeader(_) => {}
             }
 
-            self.leader_changed(RETRY_DELAY).await;
+            self.wait_to_retry(leader).await;
         }
 
         Err(Failure::Transient(self.no_quorum().unwrap_or(last)))
@@ -82,7 +83,7 @@ impl Member {
                 // An unresponsive leader is replaced long before the request times out.
                 () = self.replaced_leader(leader) => {}
             }
-            self.leader_changed(RETRY_DELAY).await;
+            self.wait_to_retry(leader).await;
         }
     }
 
@@ -149,12 +150,13 @@ impl Member {
     pub async fn linearizable(&self) -> Result<(), ClusterError> {
         let begun = Instant::now();
         while begun.elapsed() < REQUEST_TIMEOUT {
+            let leader = self.control_leader();
             if let ReadIndex::At(index) = self.read_index().await
                 && self.wait_applied(index, REQUEST_TIMEOUT.saturating_sub(begun.elapsed())).await
             {
                 return Ok(());
             }
-            self.leader_changed(RETRY_DELAY).await;
+            self.wait_to_retry(leader).await;
         }
 
         let why = self.no_quorum().unwrap_or_else(|| "the control group did not respond in time".into());
@@ -196,12 +198,9 @@ impl Member {
         }
     }
 
-    /// Waits up to `limit` for a possible leader change.
-    async fn leader_changed(&self, limit: Duration) {
-        let mut changes = self.control.changes();
-        let _ = tokio::time::timeout(limit, changes.next()).await;
-        // Rate-limits retries during a burst of changes.
-        tokio::time::sleep(RETRY_DELAY / 10).await;
+    /// Pauses after a request to `leader` has failed. A new leader ends the pause.
+    async fn wait_to_retry(&self, leader: Option<MemberId>) {
+        let _ = tokio::time::timeout(RETRY_DELAY, self.replaced_leader(leader)).await;
     }
 
     /// Waits until this member has applied the control group's log up to `index`.
