@@ -394,6 +394,12 @@ impl Planner {
         }
     }
 
+    /// The groups of which a failed attempt may have arrived.
+    pub fn uncertain(&self) -> Vec<GroupKey> {
+        let uncertain = self.pending.iter().filter(|(_, pending)| pending.may_have_arrived);
+        uncertain.map(|(key, _)| key.clone()).collect()
+    }
+
     /// Whether nothing is in flight or uncommitted for receivers that other members own.
     pub fn has_handed_over(&self) -> bool {
         self.pending.keys().chain(self.committing.keys()).all(|key| self.owned.contains(&key.receiver))

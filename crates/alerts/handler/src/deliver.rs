@@ -347,7 +347,7 @@ impl Deliverer {
         self.shared.unreported.lock().values().cloned().collect()
     }
 
-    /// The deliveries whose current attempts have no result yet. The simulation bounds duplicates by them.
+    /// The deliveries whose current attempts have no result yet.
     pub fn in_flight(&self) -> Vec<Delivery> {
         self.shared.lanes.lock().values().flat_map(|lane| lane.in_flight()).collect()
     }

@@ -140,6 +140,10 @@ impl Notifier {
         self.with_state(|state| state.planner.committed(count));
     }
 
+    pub fn uncertain(&self) -> Vec<GroupKey> {
+        self.state.lock().planner.uncertain()
+    }
+
     pub fn has_handed_over(&self) -> bool {
         self.state.lock().planner.has_handed_over()
     }

@@ -300,6 +300,7 @@ impl Engine {
 /// The notifications of an isolated engine that may have arrived, although its log lacks them.
 fn unrecorded_attempts(isolated: &Engine, now: model::Time) -> BTreeMap<GroupKey, Content> {
     let in_flight = isolated.deliverer.in_flight();
+    let failed_plans = isolated.host.replicated.notifier.uncertain();
     let catalog = isolated.catalog();
     let mut pending = catalog.alerting().possibly_in_flight(now, |_| true);
 
@@ -310,8 +311,8 @@ fn unrecorded_attempts(isolated: &Engine, now: model::Time) -> BTreeMap<GroupKey
 
     let uncertain = isolated.host.replicated.uncertain_deliveries.lock().clone();
     let failed = catalog.deliveries().filter(|delivery| uncertain.contains(&delivery.id));
-    let attempted: BTreeSet<GroupKey> =
-        failed.chain(in_flight).filter_map(|delivery| catalog.alerting().key_of(&delivery)).collect();
+    let keys = failed.chain(in_flight).filter_map(|delivery| catalog.alerting().key_of(&delivery));
+    let attempted: BTreeSet<GroupKey> = keys.chain(failed_plans).collect();
     pending.retain(|key, _| attempted.contains(key));
     pending
 }

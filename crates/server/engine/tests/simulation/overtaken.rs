@@ -4,7 +4,9 @@ use super::member::{SHARDS, name};
 use super::scenes::leader;
 use super::stage::Scene;
 use super::writers::write_lines;
+use engine::Engine;
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK, TOPIC, WARNING, handler, point, silence};
 use test_support::{until, until_async};
@@ -206,13 +208,38 @@ fn a_receiver_that_drops_a_backfilled_copy_is_corrected_whenever_it_responds() {
     });
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Attempt {
+    InFlight,
+    TimedOut,
+    /// The end of a silence has planned it, so it is not a queued event.
+    CatchUpTimedOut,
+}
+
+/// Whether an attempt of the isolated member 3 to notify the receiver `slow` has failed.
+async fn has_failed_attempt(scene: &Scene) -> bool {
+    let lanes = scene.on(3, async |engine| engine.isolated_engine().unwrap().deliverer.stats()).await;
+    lanes.iter().any(|lane| &*lane.handler == "slow" && lane.failed > 0)
+}
+
 /// The receiver `slow` accepts an isolated member's event, but does not respond before the rejoin.
-async fn rejoin_without_a_response(timeout: &str) {
+async fn rejoin_without_a_response(attempt: Attempt) {
     let mut scene = Scene::open(3).await;
+    let times_out = attempt != Attempt::InFlight;
+    let timeout = if times_out { "500ms" } else { "1h" };
     let options = json!({"url": scene.story.receivers.url("slow"), "timeout": timeout});
     scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
     scene.story.prepare().await.unwrap();
     scene.story.isolate(3).await;
+
+    if attempt == Attempt::CatchUpTimedOut {
+        let mut brief = silence("h");
+        brief.end = brief.start + 5_000_000_000;
+        brief.until = brief.end;
+        let put =
+            async move |engine: Arc<Engine>| engine.isolated_engine().unwrap().put_silence(brief, None).await;
+        scene.on(3, put).await.unwrap();
+    }
 
     let receivers = &scene.story.receivers;
     receivers.set_delay(Duration::from_secs(25));
@@ -221,13 +248,16 @@ async fn rejoin_without_a_response(timeout: &str) {
 
     // Retries must not reach the receiver, or the member would record the delivery.
     receivers.set_down(true);
-    tokio::time::sleep(Duration::from_secs(2)).await;
+    if times_out {
+        until_async("the timeout", async || has_failed_attempt(&scene).await).await;
+    }
     simulator::set_offline(3, true);
     receivers.set_down(false);
     receivers.set_delay(Duration::ZERO);
     notify(&scene, 1, "h", WARNING, 1).await;
     receivers.wait_for("slow", "h", WARNING).await;
 
+    assert_eq!(has_failed_attempt(&scene).await, times_out);
     scene.story.cluster.net.heal();
     until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
     scene.settle().await;
@@ -237,10 +267,15 @@ async fn rejoin_without_a_response(timeout: &str) {
 
 #[test]
 fn an_attempt_that_is_still_in_flight_at_the_rejoin_is_doubted() {
-    super::scene(async || rejoin_without_a_response("1h").await);
+    super::scene(async || rejoin_without_a_response(Attempt::InFlight).await);
 }
 
 #[test]
 fn an_attempt_that_has_timed_out_before_the_rejoin_is_doubted() {
-    super::scene(async || rejoin_without_a_response("500ms").await);
+    super::scene(async || rejoin_without_a_response(Attempt::TimedOut).await);
+}
+
+#[test]
+fn a_catch_up_that_has_timed_out_before_the_rejoin_is_doubted() {
+    super::scene(async || rejoin_without_a_response(Attempt::CatchUpTimedOut).await);
 }
