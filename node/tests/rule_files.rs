@@ -2,6 +2,7 @@
 
 mod fake_store;
 mod prometheus;
+mod trial;
 
 use crate::moving::kapacitorctl;
 use crate::support::{Server, Site, until};
@@ -626,38 +627,4 @@ fn compare_waits_for_a_server_that_is_briefly_unavailable() {
 
     let (code, compared) = kapacitorctl(&setup.site, &["compare", "-for", "100ms", &setup.store.url()]);
     assert!(code != 1 && compared.contains("DiskFull"), "{compared}");
-}
-
-#[test]
-fn the_end_of_a_trial_repeats_no_page_of_prometheus() {
-    let setup = Setup::start("trial = true", &[]);
-    setup.store.set("disk_used > 90", &[("db1", 95.0), ("db2", 95.0)]);
-    setup.store.set_firing("DiskFull", &["db1", "db3"]);
-    until("the withheld notifications", || {
-        setup.get("/kapacitor/v1/trial")["effects"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(|effect| effect["kind"] != "write")
-            .count()
-            >= 2
-    });
-    assert!(setup.pager.alerts().is_empty() && !setup.store.has_writes());
-
-    let url = setup.store.url();
-    let (code, compared) =
-        kapacitorctl(&setup.site, &["compare", "-for", "1s", "-every", "100ms", "-tolerance", "1ms", &url]);
-    assert!(
-        code == 2
-            && compared.contains("firing only on Prometheus")
-            && compared.contains("firing only on Farad"),
-        "{compared}"
-    );
-
-    let (code, ended) = kapacitorctl(&setup.site, &["trial", "end", &url]);
-    assert!(code == 0 && ended.contains("lists them: DiskFull:host=db3"), "{ended}");
-    setup.pager.expect("DiskFull db2", "F");
-
-    setup.store.set("disk_used > 90", &[]);
-    setup.pager.expect("DiskFull db1", "R");
 }

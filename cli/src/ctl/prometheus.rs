@@ -23,9 +23,21 @@ pub fn is_prometheus(client: &Client) -> bool {
 
 /// The firing alerts, by their labels.
 pub fn firing(client: &Client) -> Result<BTreeMap<TagSet, Value>, ClientError> {
-    let alerts = list(client, "/api/v1/alerts", "alerts", &[])?;
-    let firing = alerts.into_iter().filter(|alert| alert["state"] == "firing");
-    Ok(firing.map(|alert| (labels(&alert), alert)).collect())
+    let mut alerts = active(client)?;
+    alerts.retain(|_, alert| is_firing(alert));
+    Ok(alerts)
+}
+
+/// The firing and pending alerts, by their labels.
+pub fn active(client: &Client) -> Result<BTreeMap<TagSet, Value>, ClientError> {
+    let mut alerts = list(client, "/api/v1/alerts", "alerts", &[])?;
+    // Two rules may produce the same labels. The last alert is kept.
+    alerts.sort_by_key(is_firing);
+    Ok(alerts.into_iter().map(|alert| (labels(&alert), alert)).collect())
+}
+
+pub fn is_firing(alert: &Value) -> bool {
+    alert["state"] == "firing"
 }
 
 /// The alerting rules, each with the interval of its group in seconds.

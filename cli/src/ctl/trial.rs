@@ -39,8 +39,8 @@ pub(super) const END: Command = Command {
 	their recoveries will be. All other firing alerts are sent now. This cannot be undone, so
 	name every server that this cluster replaces.
 
-	Definitions that differ from Kapacitor's are listed first. On a terminal, the command then
-	asks whether to go on.
+	Definitions that differ from Kapacitor's are listed first, and so are alerts that fire on
+	Prometheus but are still pending here. On a terminal, the command then asks whether to go on.
 
 		$ sudo systemctl stop kapacitor
 		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
@@ -54,7 +54,7 @@ pub(super) const END: Command = Command {
         Flag {
             name: "strict",
             kind: Kind::Switch,
-            doc: "Stay in the trial if definitions differ from Kapacitor's.",
+            doc: "Stay in the trial if definitions differ, or Prometheus' alerts are still pending.",
         },
     ],
     run: end,
@@ -119,22 +119,22 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         old = Predecessors::read(session, &given.rest)?;
     }
 
-    let Predecessors { topics, has_prometheus, untaken, .. } = old;
-    let old_server = if has_prometheus { "Prometheus" } else { "Kapacitor" };
+    let Predecessors { topics, has_prometheus, untaken, pending, .. } = old;
     let response = session.client.post(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
     let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
         session.print(&response)?;
     } else {
         writeln!(session.out, "The trial has ended: the cluster is live.")?;
-        writeln!(
-            session.out,
-            "Not repeated, because {old_server} has sent the same level: {}",
-            count(same, "alert")
-        )?;
+        let unrepeated = if has_prometheus {
+            "Firing on both servers, and not repeated unless recent or silenced"
+        } else {
+            "Not repeated, because Kapacitor has sent the same level"
+        };
+        writeln!(session.out, "{unrepeated}: {}", count(same, "alert"))?;
 
         writeln!(session.out, "Sent now, unless silenced or acknowledged: {}", count(different, "alert"))?;
-        if old_server == "Kapacitor" || foreign > 0 {
+        if !has_prometheus || foreign > 0 {
             writeln!(
                 session.out,
                 "Firing only on Kapacitor, and resolved as soon as Farad sees the recovery: {}",
@@ -144,18 +144,22 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     }
 
     if given.rest.iter().any(|source| is_url(source)) {
-        let stopped = if old_server == "Kapacitor" {
-            old_server
-        } else {
-            "Alertmanager and remove the rules from Prometheus"
-        };
+        let stopped =
+            if has_prometheus { "Alertmanager and remove the rules from Prometheus" } else { "Kapacitor" };
         session.progress(&format!("Stop {stopped} now. Until then, both servers notify."));
     }
 
     if !untaken.is_empty() {
-        let alerts = printable::escape(&untaken.join(" "), Lines::One).to_string();
+        let alerts = id_list(&untaken);
         session.progress(&format!(
-            "These alerts fire only on Prometheus. Close their incidents yourself, unless kapacitor alerts -pending lists them: {alerts}"
+            "These alerts fire only on Prometheus. Close their incidents yourself: {alerts}"
+        ));
+    }
+
+    if !pending.is_empty() {
+        let alerts = id_list(&pending);
+        session.progress(&format!(
+            "Close the incidents of these pending alerts yourself, unless Farad sends them: {alerts}"
         ));
     }
 
@@ -175,17 +179,28 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lists the definitions that differ, and fails unless the trial may end. Returns whether it has asked the user.
+/// Lists the definitions and alerts that differ, and fails unless the trial may end. Returns whether it has asked the user.
 fn confirm_differences(
     session: &mut Session<'_>,
     old: &mut Predecessors,
     is_strict: bool,
 ) -> Result<bool, Failure> {
-    match old.differences(&session.client) {
-        Ok(differences) if differences.is_empty() => return Ok(false),
-        Ok(differences) => session.progress(drift::report(&differences).trim_end()),
-        Err(why) => session.progress(&why),
+    if !old.pending.is_empty() {
+        let alerts = id_list(&old.pending);
+        session.progress(&format!(
+            "These alerts fire on Prometheus but are still pending here, so Farad sends them again when they fire: {alerts}"
+        ));
     }
+
+    let question = match old.differences(&session.client) {
+        Ok(differences) if differences.is_empty() && old.pending.is_empty() => return Ok(false),
+        Ok(differences) if differences.is_empty() => "Go live before they fire?",
+        differences => {
+            let report = differences.map_or_else(|why| why, |differences| drift::report(&differences));
+            session.progress(report.trim_end());
+            "Go live with Farad's definitions?"
+        }
+    };
 
     let refused = || Err(Failure::Failed("the trial has not ended".to_owned()));
     if is_strict {
@@ -195,11 +210,11 @@ fn confirm_differences(
         return Ok(false);
     }
 
-    if session.surroundings.confirms(session.err, "Go live with Farad's definitions?")? {
-        Ok(true)
-    } else {
-        refused()
-    }
+    if session.surroundings.confirms(session.err, question)? { Ok(true) } else { refused() }
+}
+
+fn id_list(ids: &[String]) -> String {
+    printable::escape(&ids.join(" "), Lines::One).to_string()
 }
 
 fn unsubscribe(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {

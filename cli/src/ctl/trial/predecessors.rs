@@ -20,8 +20,10 @@ pub struct Predecessors {
     stored: Option<Stored>,
     running_kapacitors: Vec<Client>,
     pub has_prometheus: bool,
-    /// The IDs of the alerts that fire only on a Prometheus.
+    /// The IDs of the alerts that fire on a Prometheus, and that the cluster does not have.
     pub untaken: Vec<String>,
+    /// The IDs of the alerts that fire on a Prometheus, and are still pending in the cluster.
+    pub pending: Vec<String>,
 }
 
 pub fn is_url(source: &str) -> bool {
@@ -54,15 +56,35 @@ impl Predecessors {
 
     fn add_server(&mut self, old: Client, new: &Client) -> Result<(), Failure> {
         if prometheus::is_prometheus(&old) {
-            self.has_prometheus = true;
-            self.topics.push(rule_alerts([&old, new], &mut self.untaken)?);
-            return Ok(());
+            return self.add_prometheus(&old, new);
         }
 
         for (topic, events) in predecessor::firing(&old, |_| true)? {
             self.topics.push(firing_topic(topic, &events));
         }
         self.running_kapacitors.push(old);
+        Ok(())
+    }
+
+    fn add_prometheus(&mut self, old: &Client, new: &Client) -> Result<(), Failure> {
+        let own = prometheus::active(new)?;
+        let rules = prometheus::alerting_rules(old)?;
+
+        let mut events = Vec::new();
+        for (labels, theirs) in &prometheus::firing(old)? {
+            match own.get(labels) {
+                Some(alert) if prometheus::is_firing(alert) => {
+                    let time = firing_since(theirs, &rules).to_string();
+                    let state = json!({"level": alert["level"], "time": time});
+                    events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
+                }
+                Some(_) => self.pending.push(prometheus_rules::alert_id(labels)),
+                None => self.untaken.push(prometheus_rules::alert_id(labels)),
+            }
+        }
+
+        self.has_prometheus = true;
+        self.topics.push(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events });
         Ok(())
     }
 
@@ -82,24 +104,6 @@ impl Predecessors {
             Ok(())
         })
     }
-}
-
-/// The alerts that fire on Prometheus and here. Adds the IDs of those that fire only there to `untaken`.
-fn rule_alerts([old, new]: [&Client; 2], untaken: &mut Vec<String>) -> Result<ForeignTopic, Failure> {
-    let own = prometheus::firing(new)?;
-    let rules = prometheus::alerting_rules(old)?;
-    let mut events = Vec::new();
-    for (labels, theirs) in &prometheus::firing(old)? {
-        match own.get(labels) {
-            Some(alert) => {
-                let state =
-                    json!({"level": alert["level"], "time": firing_since(theirs, &rules).to_string()});
-                events.extend(firing_event(&json!({"id": alert["id"], "state": state})));
-            }
-            None => untaken.push(prometheus_rules::alert_id(labels)),
-        }
-    }
-    Ok(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events })
 }
 
 /// The latest time at which an alert of Prometheus can have begun to fire: the first evaluation after its rule's `for`.

@@ -158,12 +158,15 @@ impl<'a> Evaluation<'a> {
             return self.checked_alerts(target, rule).await;
         }
 
-        let outcome = self.record(target, key, rule).await;
-        if let Err(fault) = &outcome {
+        if let Err(fault) = self.record(target, key, rule).await {
             self.unwritten
                 .insert(&rule.record, Unwritten { culprit: fault.culprit, interval: target.interval });
+            return Err(fault);
         }
-        outcome.map(|()| Vec::new())
+
+        // A refusal does not affect the rules that read this metric, because Prometheus still records it.
+        self.probe_in_trial(target).await?;
+        Ok(Vec::new())
     }
 
     /// The alerts of a rule, unless its recorded inputs are out of date.
@@ -193,6 +196,14 @@ impl<'a> Evaluation<'a> {
             }
         }
         written
+    }
+
+    /// A trial writes nothing, so a store that refuses writes would otherwise show only after the cutover.
+    async fn probe_in_trial(&self, target: &Target) -> Result<(), Fault> {
+        if self.rules.task.shadow || !self.effects.home.gate.is_closed() {
+            return Ok(());
+        }
+        target.store.probe_write().await
     }
 
     /// The metrics that some rules read and that running groups record, each with the interval of its group.

@@ -196,18 +196,28 @@ impl Store {
 
     /// Makes one attempt. Without a `remote-write-url` it does nothing.
     pub(super) async fn write(&self, time: Time, series: &[(TagSet, f64)]) -> Result<(), Fault> {
-        let Some(url) = &self.write_url else { return Ok(()) };
         for part in series.chunks(SAMPLES_PER_WRITE) {
-            let request = self
-                .post(url)
-                .header(CONTENT_TYPE, "application/x-protobuf")
-                .header(CONTENT_ENCODING, "snappy")
-                .header("X-Prometheus-Remote-Write-Version", "0.1.0")
-                .body(remote_write::encode(time, part));
-            let written = self.exchange(request, check_written).await;
-            written.map_err(|fault| Fault { why: format!("remote write: {}", fault.why), ..fault })?;
+            self.send_samples(time, part).await?;
         }
         Ok(())
+    }
+
+    /// Sends a request without samples, which shows whether the store accepts writes.
+    pub(super) async fn probe_write(&self) -> Result<(), Fault> {
+        self.send_samples(0, &[]).await
+    }
+
+    async fn send_samples(&self, time: Time, series: &[(TagSet, f64)]) -> Result<(), Fault> {
+        let Some(url) = &self.write_url else { return Ok(()) };
+        let request = self
+            .post(url)
+            .header(CONTENT_TYPE, "application/x-protobuf")
+            .header(CONTENT_ENCODING, "snappy")
+            .header("X-Prometheus-Remote-Write-Version", "0.1.0")
+            .body(remote_write::encode(time, series));
+
+        let written = self.exchange(request, check_written).await;
+        written.map_err(|fault| Fault { why: format!("remote write: {}", fault.why), ..fault })
     }
 
     fn post(&self, url: &Url) -> RequestBuilder {
