@@ -155,7 +155,7 @@ impl Builder {
     }
 
     /// Starts a row in the run of the slot's lane and origin.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn row<R: Router>(&mut self, slot: &Slot, router: &R) -> Row<'_> {
         let run = self.run(slot.origin, slot.lane, router);
         let shape = self.shapes[slot.origin as usize].get_or_insert_default();
@@ -170,7 +170,7 @@ impl Builder {
     }
 
     /// Index of the run of a lane and origin, which is started if there is none.
-    #[inline]
+    #[inline(always)]
     fn run<R: Router>(&mut self, origin: u32, lane: u32, router: &R) -> usize {
         let shape = self.shapes.get(origin as usize).and_then(|shape| shape.as_deref());
         match shape.and_then(|shape| shape.runs.get(lane as usize)) {
@@ -179,6 +179,7 @@ impl Builder {
         }
     }
 
+    #[cold]
     fn start_run<R: Router>(&mut self, origin: u32, lane: u32, router: &R) -> usize {
         if self.shapes.len() <= origin as usize {
             self.shapes.resize_with(origin as usize + 1, || None);
@@ -207,7 +208,7 @@ impl Builder {
     }
 
     /// Finishes a row of `slot`: copies it to further lanes, and starts another run if this one is `full`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn end_row<R: Router>(&mut self, slot: &Slot, full: bool, router: &R) {
         if slot.more != MORE_NONE {
             self.copy_row(slot, router);
@@ -217,6 +218,7 @@ impl Builder {
         }
     }
 
+    #[inline(never)]
     fn copy_row<R: Router>(&mut self, slot: &Slot, router: &R) {
         let from = self.run(slot.origin, slot.lane, router);
         for &(lane, series) in router.more(slot.more) {

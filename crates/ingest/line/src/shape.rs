@@ -33,6 +33,39 @@ struct FieldName {
     plain: bool,
     /// The field that came after this one last.
     next: u32,
+    packed: PackedName,
+}
+
+/// A name and its equals sign as one number, so that one comparison finds them in a line.
+#[derive(Debug)]
+struct PackedName {
+    bytes: u128,
+    /// Selects as many bytes of the line.
+    mask: u128,
+}
+
+impl PackedName {
+    /// For a name that is too long or has escapes.
+    const NEVER_FOUND: PackedName = PackedName { bytes: 1, mask: 0 };
+
+    fn new(name: &str, plain: bool) -> PackedName {
+        let mut bytes = [0; size_of::<u128>()];
+        if !plain || name.len() >= bytes.len() {
+            return PackedName::NEVER_FOUND;
+        }
+
+        bytes[..name.len()].copy_from_slice(name.as_bytes());
+        bytes[name.len()] = b'=';
+        let unused_bits = 8 * (bytes.len() - name.len() - 1);
+        PackedName { bytes: u128::from_le_bytes(bytes), mask: u128::MAX >> unused_bits }
+    }
+
+    /// Also false near the end of `bytes`.
+    #[inline]
+    fn is_at(&self, bytes: &[u8], at: usize) -> bool {
+        let window = bytes.get(at..).and_then(<[u8]>::first_chunk);
+        window.is_some_and(|window| u128::from_le_bytes(*window) & self.mask == self.bytes)
+    }
 }
 
 impl Default for Shape {
@@ -70,6 +103,10 @@ impl Shape {
         let field = self.names.get(id as usize)?;
         let name = field.name.as_bytes();
         let end = at + name.len();
+        if field.packed.is_at(bytes, at) {
+            return Some((id, end + 1));
+        }
+
         let is_match = bytes.get(end) == Some(&b'=') && same(&bytes[at..end], name) && field.plain;
         is_match.then_some((id, end + 1))
     }
@@ -96,7 +133,8 @@ impl Shape {
         }
 
         let id = self.names.len() as u32;
-        self.names.push(FieldName { name: Name::from(name), plain, next: NONE });
+        let packed = PackedName::new(name, plain);
+        self.names.push(FieldName { name: Name::from(name), plain, next: NONE, packed });
         let Shape { names, by_name, hasher, .. } = self;
         let hash_of = |&id: &u32| hash(hasher, names[id as usize].name.as_bytes());
         by_name.insert_unique(hash(hasher, name.as_bytes()), id, hash_of);
@@ -146,5 +184,25 @@ mod tests {
         shape.follow(c, b);
         assert_eq!(shape.guess(b"c=1,bb=1", 4, c), Some((b, 7)));
         assert_eq!(shape.guess(b"c=1,bbb=1", 4, c), None);
+    }
+
+    #[test]
+    fn a_guess_needs_the_whole_plain_name_and_its_equals_sign() {
+        for len in 1..20 {
+            for plain in [true, false] {
+                let name = &"abcdefghijklmnopqrstuvwxyz"[..len];
+                let mut shape = Shape::default();
+                let id = shape.find_or_add(name, plain);
+
+                let line = format!(" {name}=1 1600000000000000000").into_bytes();
+                assert_eq!(shape.guess(&line, 1, NONE), plain.then_some((id, len + 2)), "{name}");
+
+                for changed in 1..=len + 1 {
+                    let mut other = line.clone();
+                    other[changed] = b'_';
+                    assert_eq!(shape.guess(&other, 1, NONE), None, "{name} {changed}");
+                }
+            }
+        }
     }
 }
