@@ -265,11 +265,11 @@ impl Alerting {
         (!is_earlier).then_some(ours)
     }
 
-    /// The result of an earlier merge of this isolation. Its time and history include the cluster's deliveries, whose keys a
-    /// correction must not use again.
-    fn merged_before(&self, key: &GroupKey, fork: u64, comparison: Comparison) -> Option<LastDelivery> {
+    /// The cluster's last delivery, if the member's copy lacks it. A correction must not use its key again, even if the member
+    /// has sent it itself.
+    fn sent_since_fork(&self, key: &GroupKey, fork: u64, comparison: Comparison) -> Option<LastDelivery> {
         match comparison {
-            Comparison::LastState => self.log.get(key).sent.filter(|sent| sent.isolated && sent.index > fork),
+            Comparison::LastState => self.log.get(key).sent.filter(|sent| sent.index > fork),
             Comparison::History => None,
         }
     }
@@ -330,7 +330,7 @@ impl Alerting {
             self.note_missed(key, &delivery.event, has);
         }
 
-        let sent = self.merged(theirs, concurrent.or(self.merged_before(key, fork, comparison)));
+        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork, comparison)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.has = has;
@@ -374,7 +374,7 @@ impl Alerting {
             listing.include(ours);
         }
 
-        let sent = self.merged(theirs, concurrent.or(self.merged_before(key, fork, comparison)));
+        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork, comparison)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.listing = Some(listing);

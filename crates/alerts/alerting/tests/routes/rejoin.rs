@@ -61,6 +61,24 @@ fn an_alert_is_resolved_although_its_sender_was_isolated_without_the_record_of_i
     assert_eq!(cluster.until(300).got[1..], ["110 webhook0 +a -b"]);
 }
 
+/// After a power failure, a member can be isolated with a copy that lacks its own last deliveries.
+#[test]
+fn a_correction_gets_another_key_although_the_isolated_member_sent_its_event_before() {
+    let [mut isolated, mut cluster] = [(); 2].map(|()| Story::with("post", json!({})));
+    let fork = cluster.member.index;
+    cluster.owner.id = 2;
+    assert_eq!(cluster.level("a", Warning).until(10).level("a", Ok).until(20).got, ["10 h +a", "20 h -a"]);
+
+    isolated.level("a", Critical).now = cluster.now;
+    assert_eq!(isolated.until(30).got, ["30 h +a"]);
+
+    cluster.until(30).merge(&isolated, fork).end_rejoin();
+    cluster.owner.plan(&mut cluster.member, cluster.now);
+    let correction = cluster.owner.deliveries(&cluster.member).remove(0);
+    assert_eq!(correction.event.state.level, Ok);
+    assert_ne!(correction.variant, 0);
+}
+
 #[test]
 fn a_group_gets_one_correction_after_the_backfill_but_a_new_alert_does_not_wait() {
     for (new_alert, expected) in [(None, "170 webhook0 +a +b"), (Some("c"), "130 webhook0 +a +c")] {
