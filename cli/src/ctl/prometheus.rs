@@ -50,6 +50,14 @@ pub fn alerting_rules(client: &Client) -> Result<Vec<(Value, f64)>, ClientError>
     Ok(rules)
 }
 
+/// The names of the rules whose last evaluation has failed.
+pub fn failing_rules(client: &Client) -> Result<Vec<String>, ClientError> {
+    let groups = list(client, "/api/v1/rules", "groups", &[("exclude_alerts", "true")])?;
+    let rules = groups.iter().filter_map(|group| group["rules"].as_array()).flatten();
+    let failing = rules.filter(|rule| rule["health"] == "err");
+    Ok(failing.filter_map(|rule| rule["name"].as_str()).map(str::to_owned).collect())
+}
+
 fn list(client: &Client, path: &str, name: &str, query: &[(&str, &str)]) -> Result<Vec<Value>, ClientError> {
     let deadline = Instant::now() + UNAVAILABLE_MAX;
     loop {

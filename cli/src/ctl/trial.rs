@@ -39,8 +39,8 @@ pub(super) const END: Command = Command {
 	their recoveries will be. All other firing alerts are sent now. This cannot be undone, so
 	name every server that this cluster replaces.
 
-	Definitions that differ from Kapacitor's are listed first, and so are alerts that fire on
-	Prometheus but are still pending here. On a terminal, the command then asks whether to go on.
+	It first lists definitions that differ from Kapacitor's, rules that fail, and alerts of
+	Prometheus that are still pending on Farad. On a terminal, it then asks whether to go on.
 
 		$ sudo systemctl stop kapacitor
 		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
@@ -54,7 +54,7 @@ pub(super) const END: Command = Command {
         Flag {
             name: "strict",
             kind: Kind::Switch,
-            doc: "Stay in the trial if definitions differ, or Prometheus' alerts are still pending.",
+            doc: "Stay in the trial if definitions differ, rules fail or alerts are still pending.",
         },
     ],
     run: end,
@@ -114,7 +114,8 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     }
 
     let mut old = Predecessors::read(session, &given.rest)?;
-    if confirm_differences(session, &mut old, given.flags.on("strict"))? {
+    let objections = objections(session, &mut old);
+    if confirm(session, &objections, given.flags.on("strict"))? {
         // Alerts have changed while the user was thinking.
         old = Predecessors::read(session, &given.rest)?;
     }
@@ -179,28 +180,35 @@ fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lists the definitions and alerts that differ, and fails unless the trial may end. Returns whether it has asked the user.
-fn confirm_differences(
-    session: &mut Session<'_>,
-    old: &mut Predecessors,
-    is_strict: bool,
-) -> Result<bool, Failure> {
-    if !old.pending.is_empty() {
-        let alerts = id_list(&old.pending);
-        session.progress(&format!(
-            "These alerts fire on Prometheus but are still pending here, so Farad sends them again when they fire: {alerts}"
-        ));
+/// The reasons not to end the trial yet.
+fn objections(session: &Session<'_>, old: &mut Predecessors) -> Vec<String> {
+    let mut objections = Vec::new();
+    match old.differences(&session.client) {
+        Ok(differences) if differences.is_empty() => {}
+        Ok(differences) => objections.push(drift::report(&differences).trim_end().to_owned()),
+        Err(why) => objections.push(why),
     }
 
-    let question = match old.differences(&session.client) {
-        Ok(differences) if differences.is_empty() && old.pending.is_empty() => return Ok(false),
-        Ok(differences) if differences.is_empty() => "Go live before they fire?",
-        differences => {
-            let report = differences.map_or_else(|why| why, |differences| drift::report(&differences));
-            session.progress(report.trim_end());
-            "Go live with Farad's definitions?"
-        }
-    };
+    if !old.failing_rules.is_empty() {
+        let rules = id_list(&old.failing_rules);
+        objections.push(format!("These rules fail on Farad; kapacitor rules list says why: {rules}"));
+    }
+
+    if !old.pending.is_empty() {
+        let alerts = id_list(&old.pending);
+        objections.push(format!(
+            "These alerts fire on Prometheus but are pending on Farad. They are sent again unless you wait until they have fired on Farad for one group_interval: {alerts}"
+        ));
+    }
+    objections
+}
+
+/// Lists the objections, and fails unless the trial may end. Returns whether it has asked the user.
+fn confirm(session: &mut Session<'_>, objections: &[String], is_strict: bool) -> Result<bool, Failure> {
+    if objections.is_empty() {
+        return Ok(false);
+    }
+    session.progress(&objections.join("\n"));
 
     let refused = || Err(Failure::Failed("the trial has not ended".to_owned()));
     if is_strict {
@@ -210,7 +218,7 @@ fn confirm_differences(
         return Ok(false);
     }
 
-    if session.surroundings.confirms(session.err, question)? { Ok(true) } else { refused() }
+    if session.surroundings.confirms(session.err, "Go live anyway?")? { Ok(true) } else { refused() }
 }
 
 fn id_list(ids: &[String]) -> String {

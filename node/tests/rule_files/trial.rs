@@ -26,6 +26,9 @@ fn a_trial_shows_that_the_store_refuses_writes_and_keeps_evaluating() {
     until("the refusal", is_refused);
     until("the alert", is_firing);
 
+    let (code, refused) = kapacitorctl(&setup.site, &["trial", "end", "-strict", &setup.store.url()]);
+    assert!(code == 1 && refused.contains("says why: host:load\n"), "{refused}");
+
     setup.store.set("host:load > 1", &[]);
     until("the recovery", || !is_firing());
 
@@ -43,7 +46,7 @@ fn a_strict_trial_does_not_end_while_an_alert_of_prometheus_is_pending() {
     until("the alert", || setup.get("/api/v1/alerts")["data"]["alerts"][0]["state"] == "pending");
 
     let (code, refused) = kapacitorctl(&setup.site, &["trial", "end", "-strict", &setup.store.url()]);
-    assert!(code == 1 && refused.contains("when they fire: DiskFull:host=db1"), "{refused}");
+    assert!(code == 1 && refused.contains("group_interval: DiskFull:host=db1"), "{refused}");
     assert_eq!(setup.get("/kapacitor/v1/trial")["state"], "running");
 
     let (code, ended) = kapacitorctl(&setup.site, &["trial", "end", &setup.store.url()]);

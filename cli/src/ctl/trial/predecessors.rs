@@ -24,6 +24,8 @@ pub struct Predecessors {
     pub untaken: Vec<String>,
     /// The IDs of the alerts that fire on a Prometheus, and are still pending in the cluster.
     pub pending: Vec<String>,
+    /// The names of the rules that fail in the cluster, if it replaces a Prometheus.
+    pub failing_rules: Vec<String>,
 }
 
 pub fn is_url(source: &str) -> bool {
@@ -84,6 +86,7 @@ impl Predecessors {
         }
 
         self.has_prometheus = true;
+        self.failing_rules = prometheus::failing_rules(new)?;
         self.topics.push(ForeignTopic { topic: prometheus_rules::TOPIC.to_owned(), events });
         Ok(())
     }
