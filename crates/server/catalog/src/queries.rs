@@ -31,6 +31,11 @@ impl Catalog {
         self.version() >= 5
     }
 
+    /// Whether the commands, calls and log entries that cluster version 6 adds may be used.
+    pub fn has_version_6(&self) -> bool {
+        self.version() >= 6
+    }
+
     /// Whether the version must rise before this build can do more than follow the log and manage members.
     pub fn is_outdated(&self) -> bool {
         self.version() < OLDEST

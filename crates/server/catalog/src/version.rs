@@ -8,10 +8,10 @@ use crate::{Member, Outcome, Rejection};
 pub const BASE: u32 = 2;
 
 /// The oldest version in which this build runs tasks: that of the previous release.
-pub const OLDEST: u32 = 4;
+pub const OLDEST: u32 = 5;
 
 /// The newest version that this build supports.
-pub const SUPPORTED: u32 = 5;
+pub const SUPPORTED: u32 = 6;
 
 /// Separates the release from the supported cluster version in what a member advertises. Builds of version 2 pass the
 /// whole string on, so it needs no field that they could not decode.

@@ -18,7 +18,7 @@ pub const OLDEST: u32 = 1;
 pub const INITIAL: u32 = 2;
 
 /// The newest format that this build opens.
-pub const NEWEST: u32 = 5;
+pub const NEWEST: u32 = 6;
 
 /// The `FORMAT` file of one data directory. Only the holder of the directory's lock may raise it.
 #[derive(Clone, Debug)]
