@@ -2,7 +2,7 @@
 
 use cluster::rpc::{Security, TlsFiles};
 use config::Config;
-use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
+use config::tables::{Auth, Influxdb, SubscriptionMode, WithoutMajority};
 use engine::prometheus;
 use engine::{ClusterOptions, ConfiguredServices, IsolationOptions, Scalers, ServiceFactory};
 use files::SettingError;
@@ -33,10 +33,6 @@ pub fn engine(
 
     options.shards = shards(config)?;
     options.locality_tag.clone_from(&config.cluster.locality_tag);
-    options.sync = match farad.sync {
-        SyncConfig::Always => store::Sync::Always,
-        SyncConfig::Interval => store::Sync::Interval(farad.sync_interval),
-    };
     options.checkpoint_interval = farad.checkpoint_interval;
     options.log_bytes_max = farad.log_bytes_max.0;
     options.queue_bytes_max = usize::try_from(farad.queue_bytes_max.0).unwrap_or(usize::MAX);

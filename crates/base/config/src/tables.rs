@@ -20,7 +20,7 @@ pub use discovery::{
 pub use events::{
     BasicAuth, Httppost, Kafka, Mqtt, Sensu, Servicenow, Severity, SeverityMap, Snmptrap, Zenoss,
 };
-pub use farad::{Cluster, Farad, Rpc, Sync, WithoutMajority};
+pub use farad::{Cluster, Farad, Rpc, WithoutMajority};
 pub use influxdb::{Influxdb, SubscriptionMode};
 pub use inputs::{Collectd, Graphite, Opentelemetry, Opentsdb, Udp};
 pub use messengers::{Discord, Googlechat, Hipchat, Ntfy, Slack, Smtp, Sns, Talk, Teams, Telegram, Webex};

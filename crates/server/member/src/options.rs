@@ -210,7 +210,7 @@ impl Options {
             shards: 0,
             workers: 0,
             trial: false,
-            sync: Sync::Interval(Duration::from_secs(1)),
+            sync: Sync::Always,
             log_segment_bytes: store::log::Options::default().segment_bytes,
             checkpoint_interval: Duration::from_secs(10),
             log_bytes_max: 4 << 30,

@@ -8,17 +8,6 @@ use crate::setting::tables;
 use crate::size::Size;
 
 choice! {
-    /// When an entry of the log must be on the disk.
-    Sync, "\"interval\" or \"always\"" {
-        /// At most `sync-interval` after the write was acknowledged. A dead process loses
-        /// nothing; a machine without power loses at most the interval.
-        Interval "interval",
-        /// Before the write is acknowledged.
-        Always "always",
-    }
-}
-
-choice! {
     /// What a member does without quorum.
     WithoutMajority, "\"alone\" or \"stop\"" {
         /// Continues in isolation, and notifies based on the points that it receives itself.
@@ -31,11 +20,6 @@ choice! {
 tables! {
     /// Durability, queues and memory limits.
     Farad {
-        /// When the write-ahead log is fsynced: "interval" (at most sync-interval after a write is
-        /// acknowledged) or "always" (before it is acknowledged).
-        sync "sync": Sync = Sync::Interval, own;
-        /// Maximum time between acknowledging a write and fsyncing it.
-        sync_interval "sync-interval": Duration = seconds(1), own, filled;
         /// Minimum interval between checkpoints of changed task state; a restart replays the log after the last one.
         /// While that log is short and has no side effects, up to five minutes pass.
         checkpoint_interval "checkpoint-interval": Duration = seconds(10), own, filled;
@@ -43,7 +27,7 @@ tables! {
         max_body_bytes "max-body-bytes": Size = Size(1 << 30), own;
         /// Accept the valid lines of a write that also has invalid ones, as InfluxDB does. The response is still 400, and names
         /// the invalid lines. If false, the whole write is rejected, as in Kapacitor.
-        partial_writes "partial-writes": bool = false, own;
+        partial_writes "partial-writes": bool = true, own;
         /// Maximum size of queued points, alert events and httpPost requests. A full queue applies backpressure to writers.
         queue_bytes_max "queue-bytes-max": Size = Size(16 << 20), own, filled;
         /// How long tasks keep a group after its last point; 0s means forever, as in Kapacitor. A script can
@@ -91,6 +75,14 @@ tables! {
         chart_handlers "chart-handlers": Vec<String> = Vec::new(), own, commas;
         /// How long a notification waits for its chart before it is sent without; at most 20s.
         chart_timeout "chart-timeout": Duration = Duration::from_millis(500), own, filled;
+        /// Exceptions to the protection of this host. While authentication is off, any client may define what uses a
+        /// program or directory (an absolute path) in this list, and the clients in a listed network (CIDR) count as
+        /// local. A listed link-local network may be reached by scripts and handlers.
+        allow "allow": Vec<String> = Vec::new(), own, commas;
+        retired {
+            "sync" => "every write is flushed before its response";
+            "sync-interval" => "every write is flushed before its response";
+        }
     }
 
     /// Clustering for high availability. Unless enabled is true, only shards and locality-tag apply. Use the same

@@ -175,7 +175,7 @@ tables! {
         /// Log destination: STDERR, STDOUT or the path of a file.
         file "file": String = "STDERR";
         /// Log level: DEBUG, INFO, WARN, ERROR or OFF.
-        level "level": String = "DEBUG", filled;
+        level "level": String = "INFO", filled;
     }
 
     /// Configuration overrides through the API.
