@@ -44,7 +44,10 @@ files() {
     strip --strip-debug "$root"/usr/bin/kapacitord
     put 755 usr/bin deploy/run-kapacitor/run-kapacitor
     put 644 usr/lib/systemd/system deploy/systemd/*
-    put 640 etc/kapacitor deploy/packages/kapacitor.conf deploy/run-kapacitor/kapacitor.conf.template
+    put 640 etc/kapacitor deploy/run-kapacitor/kapacitor.conf.template
+    # postinst copies this at the first installation. As a file of the package in /etc, an upgrade would replace it unless it was edited.
+    put 644 usr/share/kapacitor deploy/packages/kapacitor.conf
+    put 755 usr/share/kapacitor deploy/packages/check-config.sh
     put 644 usr/share/bash-completion/completions deploy/packages/completion/kapacitor.bash
     mv "$to/kapacitor.bash" "$to/kapacitor"
     ln -s kapacitor "$to/kapacitorctl"

@@ -23,6 +23,7 @@ or as a cluster. This package takes the place of Kapacitor's own.
 %install
 cp -a "%{farad_root}/." "%{buildroot}"
 mkdir -p "%{buildroot}/var/lib/kapacitor" "%{buildroot}/var/log/kapacitor"
+touch "%{buildroot}/etc/kapacitor/kapacitor.conf"
 
 %pre
 # The user owns files of the package, so it must exist before they are unpacked.
@@ -47,11 +48,13 @@ if [ "$1" = 1 ]; then set -- configure ""; else set -- configure old; fi
 /usr/lib/systemd/system/*
 /usr/share/bash-completion/completions/*
 /usr/share/fish/vendor_completions.d/*
+/usr/share/kapacitor
 /usr/share/zsh/site-functions/*
 %dir /usr/share/doc/kapacitor
 %license /usr/share/doc/kapacitor/*
 %dir /etc/kapacitor
-%config(noreplace) %attr(640, root, kapacitor) /etc/kapacitor/kapacitor.conf
+# The scriptlet creates it. As a ghost, it is neither replaced by an upgrade nor removed with the package that had it before.
+%ghost %config(noreplace) %attr(640, root, kapacitor) /etc/kapacitor/kapacitor.conf
 %config(noreplace) /etc/kapacitor/kapacitor.conf.template
 # Kapacitor's own package owns these. If this one did not, replacing that package would delete them when they are empty.
 %dir %attr(755, kapacitor, kapacitor) /var/lib/kapacitor

@@ -18,6 +18,7 @@ import notices
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+CONFIG = "/etc/kapacitor/kapacitor.conf"
 INSTALL = ROOT / "deploy/terraform/modules/install-kapacitor/install-kapacitor"
 
 TASK = """dbrp "telegraf"."autogen"
@@ -83,9 +84,20 @@ def strip_binaries(directory: Path) -> None:
         subprocess.run(["strip", "-o", directory / program, binaries / program], check=True)
 
 
-def build(kind, version, binaries, folder):
+def extract_last_release(directory: Path) -> Path | None:
+    """Returns the packaging files of the last release, or None in a checkout without its commit."""
+    commit = (ROOT / "tools/upgrade/releases.txt").read_text().splitlines()[-1].split()[0]
+    command = ["git", "-c", "safe.directory=*", "archive", commit, "deploy", "LICENSE"]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True)
+    if archive.returncode:
+        return None
+    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+    return directory / "deploy/packages"
+
+
+def build(kind, version, binaries, folder, packaging=HERE):
     """Builds a package, and returns its path."""
-    made = subprocess.run([HERE / "build.sh", kind, binaries, folder], capture_output=True, text=True, check=True,
+    made = subprocess.run([packaging / "build.sh", kind, binaries, folder], capture_output=True, text=True, check=True,
                           env={**os.environ, "VERSION": version, "COMPRESSION": "none"})
     return made.stdout.strip()
 
@@ -154,11 +166,17 @@ class Packages(unittest.TestCase):
                 build("rpm", version, binaries, folder)
         build("dist", "0.1.2", binaries, folder)
 
+        cls.released = extract_last_release(Path(cls.enterClassContext(tempfile.TemporaryDirectory())))
+        if cls.released:
+            build("deb", "0.0.9", binaries, folder, cls.released)
+            if shutil.which("rpmbuild"):
+                build("rpm", "0.0.9", binaries, folder, cls.released)
+
     def setUp(self):
         self.addCleanup(self.machine.run, "dpkg --purge kapacitor")
 
     def install(self, version):
-        return self.machine.run(f"apt-get install -y /packages/kapacitor_{version}_*.deb")
+        return self.machine.run(f"apt-get install -y --allow-downgrades /packages/kapacitor_{version}_*.deb")
 
     def define_task(self):
         self.machine.until("kapacitor list tasks")
@@ -172,6 +190,85 @@ class Packages(unittest.TestCase):
         self.assertEqual(self.machine.run("readlink /usr/bin/kapacitorctl /usr/bin/tickfmt"), "kapacitor\nkapacitor\n")
         self.machine.until("kapacitorctl status | grep -q '^Healthy: yes'")
         self.assertEqual(self.machine.run("echo 'stream|from()' | tickfmt"), "stream\n    |from()\n")
+
+    def assert_listens_on_loopback(self, expected: bool) -> None:
+        self.machine.until("kapacitor list tasks")
+        probe = self.machine.try_run("kapacitor -url http://127.0.0.2:9092 list tasks")
+        self.assertEqual("refused" in probe.stderr, expected, probe.stderr)
+        self.assertEqual(probe.returncode != 0, expected, probe.stderr)
+
+    def assert_upgrades_keep_the_configuration(self, install) -> None:
+        """The installed package has never had its configuration edited, and its server is running."""
+        describe = f"cat {CONFIG}; stat -c '%a %U %G' {CONFIG}"
+        before = self.machine.run(describe)
+        for version in "0.1.0", "0.1.1":
+            install(version)
+            self.assertEqual(self.machine.run(describe), before)
+            self.assert_listens_on_loopback(False)
+
+    def check_upgrade_from_the_last_release(self, install) -> None:
+        if not self.released:
+            self.skipTest("this checkout does not have the last release")
+        install("0.0.9")
+        self.machine.run("systemctl start kapacitor")
+        self.assert_upgrades_keep_the_configuration(install)
+
+        # A rollback keeps the configuration too.
+        self.machine.run(f"echo '# mine' >>{CONFIG}")
+        install("0.0.9")
+        self.machine.run(f"grep -q '# mine' {CONFIG}")
+        install("0.1.1")
+
+    def test_upgrade_from_the_last_release(self) -> None:
+        self.check_upgrade_from_the_last_release(self.install)
+        self.machine.run("dpkg --purge kapacitor")
+        self.assertFalse(self.machine.has("etc/kapacitor"))
+
+    def assert_upgrade_is_refused(self, command: str, reason: str) -> subprocess.CompletedProcess[str]:
+        server = "systemctl show -P MainPID kapacitor"
+        before = self.machine.run(server)
+        done = self.machine.try_run(f"{command} 2>&1")
+        self.assertIn(reason, done.stdout)
+        self.assertIn("the old server keeps running", done.stdout)
+        self.assertEqual(self.machine.run(server), before)
+        self.machine.run("kapacitor list tasks")
+        return done
+
+    def test_upgrade_checks_the_configuration_before_it_stops_the_server(self) -> None:
+        run, upgrade = self.machine.run, "apt-get install -y /packages/kapacitor_0.1.1_*.deb"
+        self.install("0.1.0")
+        run("systemctl start kapacitor")
+        self.define_task()
+        before = run("systemctl show -P MainPID kapacitor")
+
+        run(f"cp {CONFIG} /valid.conf; chmod 644 /valid.conf; echo '[slak]' >>{CONFIG}")
+        self.assertNotEqual(self.assert_upgrade_is_refused(upgrade, "unknown key slak").returncode, 0)
+
+        # The check has the service's environment and command line.
+        self.addCleanup(run, "rm -r /etc/systemd/system/kapacitor.service.d; systemctl daemon-reload")
+        run("mkdir /etc/systemd/system/kapacitor.service.d; echo KAPACITOR_CLUSTER_SHARDS=many >/etc/default/kapacitor")
+        drop_in = "[Service]\nExecStart=\nExecStart = /usr/bin/kapacitord \\\n  -config /valid.conf\n"
+        (self.machine.root / "etc/systemd/system/kapacitor.service.d/own.conf").write_text(drop_in)
+        self.assert_upgrade_is_refused(upgrade, "KAPACITOR_CLUSTER_SHARDS")
+
+        run(f"rm /etc/default/kapacitor; {upgrade}")
+        self.assert_task_runs()
+        self.assertNotEqual(run("systemctl show -P MainPID kapacitor"), before)
+        self.assertEqual(run("systemctl list-units --all --no-legend 'kapacitor-check*'"), "")
+
+    def test_archive(self) -> None:
+        run, install = self.machine.run, "/kapacitor-0.1.2/install.sh"
+        # The package has the same files, so purging it removes those of the archive.
+        self.addCleanup(run, """rm -rf /kapacitor-0.1.2 /etc/kapacitor; systemctl stop kapacitor
+            apt-get install -y /packages/kapacitor_0.1.1_*.deb""")
+        run(f"tar -C / -xf /packages/*.tar.gz; {install}; systemctl start kapacitor")
+        self.assertEqual(run(f"stat -c '%a %U %G' {CONFIG}"), "640 root kapacitor\n")
+        self.assert_listens_on_loopback(True)
+
+        run(f"sed -i 's/127.0.0.1//' {CONFIG}; {install}")
+        self.assert_listens_on_loopback(False)
+        run(f"echo '[slak]' >>{CONFIG}")
+        self.assertNotEqual(self.assert_upgrade_is_refused(install, "unknown key slak").returncode, 0)
 
     def test_reload_and_an_invalid_configuration(self):
         run = self.machine.run
@@ -196,6 +293,7 @@ class Packages(unittest.TestCase):
         self.assertEqual(run("stat -c '%a %U %G' /etc/kapacitor/kapacitor.conf"), "640 root kapacitor\n")
         run("systemctl enable --now kapacitor")
         self.define_task()
+        self.assert_listens_on_loopback(True)
 
         # The new version runs, with the task, its state and the changed configuration.
         run("echo '# mine' >>/etc/kapacitor/kapacitor.conf")
@@ -253,7 +351,7 @@ class Packages(unittest.TestCase):
         run("echo KAPACITOR_LOGGING_LEVEL=ERROR >/etc/default/kapacitor")
         run("systemctl daemon-reload; systemctl enable --now kapacitor")
 
-        self.install("0.1.0")
+        self.assert_upgrades_keep_the_configuration(self.install)
         self.define_task()
         run("systemctl is-enabled kapacitor; grep -q ERROR /etc/default/kapacitor")
         self.assertEqual(run("readlink /proc/$(systemctl show -P MainPID kapacitor)/exe"), "/usr/bin/kapacitord\n")
@@ -268,6 +366,7 @@ class Packages(unittest.TestCase):
         self.machine.run("/opt/kapacitor/bin/run-kapacitor --help")
         self.machine.run("systemctl start kapacitor")
         self.define_task()
+        self.assert_listens_on_loopback(False)
         self.machine.run("echo '<__MINE__>' >/mine; /packages/install-kapacitor --package /packages/*.tar.gz --config-file /mine")
         self.assert_task_runs()
         self.assert_links_work()
@@ -275,7 +374,7 @@ class Packages(unittest.TestCase):
 
     def install_rpm(self, version: str) -> None:
         # On Debian, RPM's database knows none of the packages that are installed.
-        self.machine.run(f"rpm --upgrade --nodeps /packages/kapacitor-{version}-1.*.rpm")
+        self.machine.run(f"rpm --upgrade --oldpackage --nodeps /packages/kapacitor-{version}-1.*.rpm")
 
     def remove_rpm_afterwards(self) -> None:
         self.addCleanup(self.machine.run, """! rpm --query kapacitor || rpm --erase kapacitor
@@ -292,8 +391,11 @@ class Packages(unittest.TestCase):
         self.assertEqual(run("stat -c '%a %U %G' /etc/kapacitor/kapacitor.conf"), "640 root kapacitor\n")
         run("systemctl enable --now kapacitor")
         self.define_task()
+        self.assert_listens_on_loopback(True)
 
-        run("echo '# mine' >>/etc/kapacitor/kapacitor.conf")
+        run(f"echo '[slak]' >>{CONFIG}")
+        self.assert_upgrade_is_refused("rpm --reinstall --nodeps /packages/kapacitor-0.1.0-1.*.rpm", "unknown key slak")
+        run(f"sed -i 's/.slak./# mine/' {CONFIG}")
         before = run("systemctl show -P MainPID kapacitor")
         self.install_rpm("0.1.1")
         self.assert_task_runs()
@@ -305,7 +407,12 @@ class Packages(unittest.TestCase):
         self.assertEqual(run("readlink /proc/*/exe | grep kapacitord || true"), "")
         self.assertFalse(self.machine.has("usr/bin/kapacitord"))
         self.assertTrue(self.machine.has("var/lib/kapacitor/server.id"))
-        run("grep -q '# mine' /etc/kapacitor/kapacitor.conf.rpmsave")
+        run(f"grep -q '# mine' {CONFIG}")
+
+    @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
+    def test_rpm_upgrade_from_the_last_release(self) -> None:
+        self.remove_rpm_afterwards()
+        self.check_upgrade_from_the_last_release(self.install_rpm)
 
     @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
     def test_rpm_takes_the_place_of_kapacitor(self) -> None:
@@ -317,7 +424,7 @@ class Packages(unittest.TestCase):
         (self.machine.root / "lib/systemd/system/kapacitor.service").write_text(unit)
         run("systemctl daemon-reload; systemctl enable --now kapacitor")
 
-        self.install_rpm("0.1.0")
+        self.assert_upgrades_keep_the_configuration(self.install_rpm)
         self.define_task()
         run("systemctl is-enabled kapacitor; runuser -u kapacitor touch /var/log/kapacitor/alerts.log")
         self.assertEqual(run("readlink /proc/$(systemctl show -P MainPID kapacitor)/exe"), "/usr/bin/kapacitord\n")

@@ -59,7 +59,7 @@ class Ami(ScriptTest):
         program(self.bin / "apt-get", f'[[ $* != *awscli* ]] || {"true" if has_awscli else "exit 100"}\necho apt-get "$@"\n')
         if has_snap:
             program(self.bin / "snap", 'echo snap "$@"\n')
-        for name in "mkdir", "ln":
+        for name in "mkdir", "ln", "sed":
             program(self.bin / name, "")
         program(self.bin / "realpath", 'echo "$1"\n')
 
