@@ -28,7 +28,7 @@ class Terraform(unittest.TestCase):
         group = self.aws.group(name)
         self.assertEqual((group["VPCZoneIdentifier"], len(group["Instances"])), (outputs["subnet_id"], 3))
         hook = self.aws.hooks(name)["wait-until-ready"]
-        self.assertEqual(hook["LifecycleTransition"], "autoscaling:EC2_INSTANCE_LAUNCHING")
+        self.assertEqual((hook["LifecycleTransition"], hook["DefaultResult"]), ("autoscaling:EC2_INSTANCE_LAUNCHING", "ABANDON"))
 
         # A new AMI updates the group in place, which starts an instance refresh. moto cannot run that.
         changes = self.aws.planned_changes(directory, "-refresh=false", "-var", f"ami_id={images[1]}")
@@ -47,7 +47,7 @@ class Terraform(unittest.TestCase):
         self.assertLess(len(usable), len(subnets), "moto must have a zone without t3.medium")
 
         self.aws.choose_images()
-        name = self.aws.apply(self.aws.modules / "examples/kapacitor-cluster", "-var=filter_zones=true")["asg_name"]
+        name = self.aws.apply(self.aws.modules / "examples/kapacitor-cluster")["asg_name"]
         self.assertCountEqual(self.aws.group(name)["VPCZoneIdentifier"].split(","), usable)
 
     def test_upgrade_of_the_released_example_replaces_nothing(self) -> None:
@@ -63,5 +63,4 @@ class Terraform(unittest.TestCase):
         self.assertNotIn("module.kapacitor_cluster.aws_launch_template.kapacitor", changes)
         self.aws.terraform(example, "apply", "plan")
         self.assertEqual(self.aws.group(name)["Instances"], instances)
-        # The instances' AMI may be unable to report readiness.
-        self.assertEqual(self.aws.hooks(name)["wait-until-ready"]["DefaultResult"], "CONTINUE")
+        self.assertEqual(self.aws.hooks(name)["wait-until-ready"]["DefaultResult"], "ABANDON")

@@ -22,13 +22,13 @@ variable "client_cidr_blocks" {
 variable "filter_zones" {
   description = "Launch only in zones that offer the instance type. See the module's variable."
   type        = bool
-  default     = false
+  default     = true
 }
 
 variable "require_readiness" {
   description = "Terminate new instances that never report readiness. See the module's variable."
   type        = bool
-  default     = false
+  default     = true
 }
 
 variable "secret_parameter" {

@@ -80,7 +80,7 @@ resource "aws_lb_target_group" "api" {
 
     precondition {
       condition     = !var.load_balancer.prefer_quorum || length(regexall("ELB", var.health_check_type)) == 0
-      error_message = "With prefer_quorum, the health_check_type \"ELB\" would replace the last survivor and discard its data."
+      error_message = "With prefer_quorum, the health_check_type \"ELB\" would replace the last survivor and discard its data. Set health_check_type = \"EC2\", or prefer_quorum = false in load_balancer."
     }
   }
 }

@@ -34,7 +34,8 @@ data "aws_subnets" "all" {
 }
 
 # A launch fails in a zone that lacks the instance type. For example, one zone of us-east-1 has no t3 instances.
-data "aws_ec2_instance_type_offerings" "zones" {
+# Terraform prints the next line, with its comment, if the lookup is refused.
+data "aws_ec2_instance_type_offerings" "zones" { # Without the permission, set filter_zones = false.
   count = var.filter_zones ? 1 : 0
 
   location_type = "availability-zone"
@@ -77,6 +78,10 @@ locals {
   offering_subnet_ids = flatten(data.aws_subnets.with_instance_type[*].ids)
   narrows_subnets     = var.subnet_ids == null && length(local.offering_subnet_ids) > 0
   instance_subnet_ids = local.narrows_subnets ? local.offering_subnet_ids : local.subnet_ids
+
+  # Only run-kapacitor reports readiness.
+  calls_run_kapacitor = length(regexall("run-kapacitor", var.user_data)) > 0
+  require_readiness   = var.require_readiness == null ? local.calls_run_kapacitor : var.require_readiness
 }
 
 resource "aws_launch_template" "kapacitor" {
@@ -216,7 +221,14 @@ resource "aws_autoscaling_lifecycle_hook" "wait_until_ready" {
   autoscaling_group_name = aws_autoscaling_group.kapacitor.name
   lifecycle_transition   = "autoscaling:EC2_INSTANCE_LAUNCHING"
   heartbeat_timeout      = var.readiness_timeout
-  default_result         = var.require_readiness ? "ABANDON" : "CONTINUE"
+  default_result         = local.require_readiness ? "ABANDON" : "CONTINUE"
 
   depends_on = [aws_iam_role_policy.report_readiness]
+
+  lifecycle {
+    precondition {
+      condition     = var.cluster_size == 1 || var.require_readiness != null || local.calls_run_kapacitor
+      error_message = "The user_data does not mention run-kapacitor, which reports readiness. Set require_readiness = true if another script calls it, and false otherwise."
+    }
+  }
 }

@@ -49,9 +49,9 @@ variable "subnet_ids" {
 }
 
 variable "filter_zones" {
-  description = "Without subnet_ids, launch only in zones that offer instance_type. Needs the permission ec2:DescribeInstanceTypeOfferings."
+  description = "Without subnet_ids, launch only in zones that offer instance_type. Terraform then needs the permission ec2:DescribeInstanceTypeOfferings, also with subnet_ids."
   type        = bool
-  default     = false
+  default     = true
 }
 
 variable "tenancy" {
@@ -125,9 +125,9 @@ variable "readiness_timeout" {
 }
 
 variable "require_readiness" {
-  description = "Terminate a new instance that does not report within readiness_timeout, instead of putting it into service. Needs an AMI whose run-kapacitor reports readiness."
+  description = "Terminate a new instance that does not report within readiness_timeout, instead of putting it into service. Default: true, except for a single server whose user_data does not call run-kapacitor, which never reports."
   type        = bool
-  default     = false
+  default     = null
 }
 
 variable "tags" {
@@ -137,12 +137,12 @@ variable "tags" {
 }
 
 variable "load_balancer" {
-  description = "Adds an internal Network Load Balancer for the API. Set https if the members use it, and prefer_quorum to avoid members without quorum. It needs at most one subnet in each zone."
+  description = "Adds an internal Network Load Balancer for the API. Set https if the members use it. prefer_quorum avoids members without quorum. It needs at most one subnet in each zone."
   type = object({
     allowed_cidr_blocks = list(string)
     port                = optional(number, 9092)
     https               = optional(bool, false)
-    prefer_quorum       = optional(bool, false)
+    prefer_quorum       = optional(bool, true)
     subnet_ids          = optional(list(string))
   })
   default = null

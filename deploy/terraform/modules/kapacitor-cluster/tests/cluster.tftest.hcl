@@ -74,6 +74,7 @@ run "call_of_the_document" {
 run "all_inputs_of_the_document" {
   variables {
     cluster_size                           = 3
+    user_data                              = "run-kapacitor"
     vpc_id                                 = "vpc-1"
     subnet_ids                             = ["subnet-3"]
     tenancy                                = "dedicated"
@@ -89,8 +90,8 @@ run "all_inputs_of_the_document" {
   }
 
   assert {
-    condition     = length(data.aws_ec2_instance_type_offerings.zones) == 0
-    error_message = "Existing configurations must not need another permission."
+    condition     = aws_autoscaling_group.kapacitor.vpc_zone_identifier == toset(["subnet-3"])
+    error_message = "The instances must use the subnets that were given."
   }
 
   assert {
@@ -123,7 +124,7 @@ run "waits_for_readiness" {
 
   assert {
     condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "CONTINUE"
-    error_message = "An instance that cannot report readiness must still enter service."
+    error_message = "A single server without run-kapacitor cannot report readiness, and must still enter service."
   }
 
   assert {
@@ -134,12 +135,61 @@ run "waits_for_readiness" {
 
 run "requires_readiness" {
   variables {
-    require_readiness = true
+    user_data = "/opt/kapacitor/bin/run-kapacitor"
   }
 
   assert {
     condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "ABANDON"
     error_message = "An instance that does not report must not enter service."
+  }
+}
+
+run "cluster_that_may_not_report" {
+  command = plan
+
+  variables {
+    cluster_size = 3
+  }
+
+  expect_failures = [aws_autoscaling_lifecycle_hook.wait_until_ready]
+}
+
+run "cluster_that_reports_from_another_script" {
+  variables {
+    cluster_size      = 3
+    require_readiness = true
+  }
+
+  assert {
+    condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "ABANDON"
+    error_message = "The variable must override what the user data suggests."
+  }
+}
+
+run "without_the_safeguards" {
+  command = plan
+
+  variables {
+    user_data         = "run-kapacitor"
+    require_readiness = false
+    filter_zones      = false
+    health_check_type = "ELB"
+    load_balancer     = { allowed_cidr_blocks = ["10.0.0.0/8"], prefer_quorum = false }
+  }
+
+  assert {
+    condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "CONTINUE"
+    error_message = "An instance that does not report must enter service."
+  }
+
+  assert {
+    condition     = length(data.aws_ec2_instance_type_offerings.zones) == 0
+    error_message = "Terraform must not need the permission for the lookup."
+  }
+
+  assert {
+    condition     = aws_lb_target_group.api[0].health_check[0].path == "/ready"
+    error_message = "The load balancer must use every ready member."
   }
 }
 
@@ -172,7 +222,6 @@ run "zone_without_the_instance_type" {
   command = plan
 
   variables {
-    filter_zones  = true
     load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"] }
   }
 
@@ -196,7 +245,7 @@ run "load_balancer_prefers_quorum" {
   command = plan
 
   variables {
-    load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"], prefer_quorum = true }
+    load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"] }
   }
 
   assert {
@@ -209,7 +258,7 @@ run "lack_of_quorum_replaces_no_instance" {
   command = plan
 
   variables {
-    load_balancer     = { allowed_cidr_blocks = ["10.0.0.0/8"], prefer_quorum = true }
+    load_balancer     = { allowed_cidr_blocks = ["10.0.0.0/8"] }
     health_check_type = "ELB"
   }
 
@@ -230,8 +279,8 @@ run "load_balancer_and_volumes" {
   }
 
   assert {
-    condition     = aws_lb.api[0].internal && aws_lb_target_group.api[0].health_check[0].path == "/ready"
-    error_message = "The load balancer must be internal, and use only members that are ready."
+    condition     = aws_lb.api[0].internal
+    error_message = "The load balancer must be internal."
   }
 
   assert {
