@@ -43,11 +43,6 @@ x-member: &member
     KAPACITOR_CLUSTER_SHARED_SECRET: ${FARAD_SECRET:-}
     KAPACITOR_CLUSTER_SHARED_SECRET_FILE: /run/farad/secret
     KAPACITOR_CLUSTER_SHARDS: "8"
-    KAPACITOR_LOGGING_LEVEL: INFO
-    KAPACITOR_HTTP_LOG_ENABLED: "false"
-    KAPACITOR_REPORTING_ENABLED: "false"
-    # There is no InfluxDB here: the feeder writes to the members.
-    KAPACITOR_INFLUXDB_0_ENABLED: "false"
 
 services:
   kapacitor-1:

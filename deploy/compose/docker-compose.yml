@@ -17,6 +17,7 @@ x-member: &member
   image: ${FARAD_IMAGE:-farad}
   stop_grace_period: 40s
   environment:
+    KAPACITOR_HTTP_AUTH_ENABLED: "true"
     KAPACITOR_AUTH_ADMIN_PASSWORD: ${FARAD_ADMIN_PASSWORD:?set it in .env}
     KAPACITOR_FARAD_EXTERNAL_URL: ${FARAD_URL:?set it in .env}
     KAPACITOR_CLUSTER_SHARED_SECRET_FILE: /run/farad/secret

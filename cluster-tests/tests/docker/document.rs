@@ -138,8 +138,7 @@ fn configuration(shell: &Shell<'_>) -> Outcome {
     shell.run(MAKE_CONFIG)?;
     let file = shell.path("kapacitor.conf");
     let text = std::fs::read_to_string(&file).trying("read the configuration")?;
-    let changed =
-        text.replace("default-retention-policy = \"autogen\"", "default-retention-policy = \"mine\"");
+    let changed = text.replace("default-retention-policy = \"\"", "default-retention-policy = \"mine\"");
     std::fs::write(&file, changed).trying("change the configuration")?;
     shell.serve(CONFIG, || {
         call_api("POST", "/write?db=telegraf", "cpu idle=5").map_err(Failure::broken)?;
@@ -283,7 +282,7 @@ impl<'a> Shell<'a> {
     fn is_subscribed(&self, address: &str) -> Outcome {
         wait::until("a subscription", RESPONSE_TIMEOUT, || {
             let found = self.call_influxdb("/query?q=SHOW%20SUBSCRIPTIONS", "")?;
-            if found.contains(&format!("{address}\"]")) { Ok(()) } else { Err(found) }
+            if found.contains(&format!("{address}?subscription=")) { Ok(()) } else { Err(found) }
         })
     }
 }
