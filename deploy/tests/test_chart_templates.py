@@ -6,7 +6,7 @@ from contextlib import ExitStack
 from typing import Any
 
 from harness.kubernetes import Kubernetes
-from harness.release import CHART, PRODUCTION
+from harness.release import CHART, OPEN, PRODUCTION
 
 
 class Templates(unittest.TestCase):
@@ -33,6 +33,25 @@ class Templates(unittest.TestCase):
     def test_lint(self) -> None:
         for arguments in [], [PRODUCTION]:
             self.cluster.run("helm", "lint", "--strict", CHART, *arguments)
+
+    def test_defaults_are_the_production_values(self) -> None:
+        def without_secrets(manifests: str) -> list[str]:
+            return [manifest for manifest in manifests.split("\n---\n") if "\nkind: Secret\n" not in manifest]
+
+        self.assertEqual(without_secrets(self.template()), without_secrets(self.template(PRODUCTION)))
+
+    def test_rendering_without_the_cluster_restricts_only_with_consent(self) -> None:
+        self.assertIn("--set auth.enabled=false", self.template(existingSharedSecret="own", fails=True))
+        self.assertNotIn("admin-password", self.template(*OPEN, existingSharedSecret="own"))
+        self.assertIn("admin-password", self.template(existingSharedSecret="own", confirmRestrictions=True))
+
+    def test_password_comes_only_with_authentication(self) -> None:
+        variables = self.variables()
+        self.assertEqual(variables["KAPACITOR_HTTP_AUTH_ENABLED"], "true")
+        self.assertIn("KAPACITOR_AUTH_ADMIN_PASSWORD", variables)
+        self.assertNotIn("KAPACITOR_AUTH_ADMIN_PASSWORD", self.variables(auth={"enabled": False}))
+        self.assertNotIn("KAPACITOR_AUTH_ADMIN_PASSWORD", self.variables(envVars={"KAPACITOR_HTTP_AUTH_ENABLED": False}))
+        self.assertIn("set auth.enabled", self.template(*OPEN, envVars={"KAPACITOR_AUTH_ADMIN_PASSWORD": "own"}, fails=True))
 
     def test_scheduling_and_metadata(self) -> None:
         term = {"matchExpressions": [{"key": "zone", "operator": "Exists"}]}
@@ -85,10 +104,10 @@ class Templates(unittest.TestCase):
 
     def test_only_scope_to_namespace_narrows_discovery(self) -> None:
         rbac = {"namespaced": True, "discovery": True}
-        self.assertNotIn("KAPACITOR_KUBERNETES_NAMESPACE", self.variables(rbac=rbac))
-        self.assertIn("nodes", self.render(rbac=rbac)["ClusterRole"]["rules"][0]["resources"])
-        self.assertEqual(self.variables(scopeToNamespace=True)["KAPACITOR_KUBERNETES_NAMESPACE"], "default")
-        self.assertNotIn("ClusterRole", self.render(PRODUCTION, rbac=rbac))
+        self.assertNotIn("KAPACITOR_KUBERNETES_NAMESPACE", self.variables(rbac=rbac, scopeToNamespace=False))
+        self.assertIn("nodes", self.render(rbac=rbac, scopeToNamespace=False)["ClusterRole"]["rules"][0]["resources"])
+        self.assertEqual(self.variables()["KAPACITOR_KUBERNETES_NAMESPACE"], "default")
+        self.assertNotIn("ClusterRole", self.render(rbac=rbac))
 
     def test_discovery_permits_only_the_metrics_of_kubelets(self) -> None:
         def may_get(subresource: str) -> bool:
@@ -99,28 +118,28 @@ class Templates(unittest.TestCase):
             return self.cluster.run("kubectl", "create", "--output=jsonpath={.status.allowed}", "-f-", input=review) == "true"
 
         rbac = {"discovery": True, "kubeletMetrics": True}
-        roles = self.template("--show-only=templates/rbac.yaml", name="scraper", rbac=rbac)
+        roles = self.template("--show-only=templates/rbac.yaml", name="scraper", rbac=rbac, scopeToNamespace=False)
         self.cluster.run("kubectl", "apply", "-f-", input=roles)
         self.cluster.wait("permission", lambda: may_get("metrics"))
         self.assertFalse(may_get("proxy"))
 
-        self.assertNotIn("nodes/metrics", self.template(rbac={"discovery": True}))
+        self.assertNotIn("nodes/metrics", self.template(rbac={"discovery": True}, scopeToNamespace=False))
         self.assertNotIn("nodes/metrics", self.template(rbac=rbac, scopeToNamespace=True))
 
     def test_output_is_reproducible_with_existing_secrets(self) -> None:
         values = {"existingSharedSecret": "own", "auth": {"existingSecret": "own"}}
         self.assertEqual(self.template(PRODUCTION, **values), self.template(PRODUCTION, **values))
-        self.assertIn("only one of", self.template(existingSharedSecret="own", sharedSecret="text", fails=True))
+        self.assertIn("only one of", self.template(PRODUCTION, existingSharedSecret="own", sharedSecret="text", fails=True))
 
     def test_sidecar_is_restricted_and_logs_in(self) -> None:
-        objects = self.render(PRODUCTION, sidecar={"sideload": {"enabled": True}})
+        objects = self.render(sidecar={"sideload": {"enabled": True}})
         _, sidecar = objects["StatefulSet"]["spec"]["template"]["spec"]["containers"]
         self.assertIn("REQ_PASSWORD", [variable["name"] for variable in sidecar["env"]])
 
     def test_network_policy(self) -> None:
         peer = {"namespaceSelector": {"matchLabels": {"team": "ops"}}}
         rule = {"ports": [{"port": 2003, "protocol": "TCP"}]}
-        objects = self.render(PRODUCTION, networkPolicy={"apiFrom": [peer], "extraIngress": [rule]})
+        objects = self.render(networkPolicy={"apiFrom": [peer], "extraIngress": [rule]})
         members, api, extra = objects["NetworkPolicy"]["spec"]["ingress"]
         self.assertEqual(members["from"], [{"podSelector": objects["StatefulSet"]["spec"]["selector"]}])
         self.assertEqual(api, {"ports": [{"port": 9092, "protocol": "TCP"}], "from": [{"podSelector": {}}, peer]})

@@ -1,16 +1,20 @@
 """The Helm chart on a real control plane, with pods that run the debug build."""
 
 import json
+import re
+import shlex
 import signal
 import unittest
 import urllib.error
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 from harness.kubernetes import Kubernetes
 from harness.pod import BANDWIDTH, Pod
-from harness.programs import released_directory
-from harness.release import PRODUCTION, Release, Workload
+from harness.programs import released_directory, released_server
+from harness.release import OPEN, PRODUCTION, Release, Workload
+from harness.sandbox import RELEASED
 
 
 class Chart(unittest.TestCase):
@@ -36,6 +40,9 @@ class Chart(unittest.TestCase):
         review = self.cluster.api.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
         return json.loads(review)["status"]["allowed"]
 
+    def released_chart(self) -> Path:
+        return released_directory("deploy/kubernetes/chart", self.cluster.root / "released")
+
     def assert_hooks_reach_the_server(self, pod: Pod) -> None:
         script = "source /etc/kapacitor-chart/scripts/ctl.sh; ctl localhost member list"
         self.assertIn("State: initialized", pod.sandbox.run(["bash", "-c", script], pod.variables, 60)[1])
@@ -53,7 +60,7 @@ class Chart(unittest.TestCase):
     def test_same_name_in_two_namespaces(self) -> None:
         releases = self.release("first"), self.release("second")
         for release in releases:
-            self.assertIn("WARNING: this release is not secured", release.deploy("--set=replicaCount=1"))
+            self.assertIn("WARNING: this release is not secured", release.deploy(*OPEN, "--set=replicaCount=1"))
         self.assertEqual(len({release.wait_until_healthy(1)["cluster-id"] for release in releases}), 2)
         self.cluster.run("helm", "uninstall", "kapacitor", "--namespace=first")
         self.assertTrue(self.may(releases[1], "default", "patch", "apps", "deployments", "scale"))
@@ -63,11 +70,11 @@ class Chart(unittest.TestCase):
     def test_longest_release_name(self) -> None:
         release = self.release("long", name="a" * 53)
         release.deploy("--set=replicaCount=1")
-        release.wait_until_healthy(1)
+        self.assertEqual(len(self.cluster.ready_pods("long")), 1)
 
-    def test_production_values(self) -> None:
+    def test_defaults_are_closed(self) -> None:
         release = self.release("production")
-        self.assertNotIn("WARNING", release.deploy(PRODUCTION, "--set=replicaCount=1"))
+        self.assertNotIn("WARNING", release.deploy("--set=replicaCount=1"))
         with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
             release.request("/tasks", pod=release.pods()[0])
         release.log_in()
@@ -82,7 +89,7 @@ class Chart(unittest.TestCase):
 
         # The password still works after a reinstallation on the same volume.
         self.cluster.run("helm", "uninstall", "kapacitor", "--namespace=production", "--wait")
-        release.deploy(PRODUCTION, "--set=replicaCount=1")
+        release.deploy("--set=replicaCount=1")
         release.log_in()
         self.cluster.wait("task", lambda: release.request("/tasks/harmless"))
 
@@ -111,7 +118,7 @@ class Chart(unittest.TestCase):
               scrape-interval = "1s"
               scrape-timeout = "1s"
             """
-        release.deploy(PRODUCTION, self.values(
+        release.deploy(self.values(
             replicaCount=1,
             existingSharedSecret="own",
             auth={"existingSecret": "own"},
@@ -144,7 +151,6 @@ class Chart(unittest.TestCase):
             envVars={"KAPACITOR_HTTP_HTTPS_ENABLED": True, "KAPACITOR_HTTP_HTTPS_CERTIFICATE": "/etc/tls/tls.crt",
                      "KAPACITOR_HTTP_HTTPS_PRIVATE_KEY": "/etc/tls/tls.key", "KAPACITOR_URL": "https://localhost:9092",
                      "KAPACITOR_UNSAFE_SSL": True},
-            readinessProbe={"httpGet": {"path": "/ready", "port": "api", "scheme": "HTTPS"}},
             extraVolumes=[{"name": "tls", "secret": {"secretName": "tls"}}],
             extraVolumeMounts=[{"name": "tls", "mountPath": "/etc/tls"}],
         ))
@@ -152,7 +158,7 @@ class Chart(unittest.TestCase):
 
     def test_securing_an_existing_release(self) -> None:
         release = self.release("secured")
-        release.deploy()
+        release.deploy(*OPEN)
         release.wait_until_healthy(3)
         workload = Workload(self.stack, release)
         release.deploy(PRODUCTION, "--set=existingSharedSecret=kapacitor-members")
@@ -163,14 +169,15 @@ class Chart(unittest.TestCase):
 
     def test_upgrade_with_volumes(self) -> None:
         release = self.release("volumes")
-        release.deploy(PRODUCTION)
+        release.deploy()
         release.log_in()
         release.wait_until_healthy(3)
-        self.assert_rollout_keeps_state(release, Workload(self.stack, release), PRODUCTION, "--set=image.tag=next")
+        self.assert_rollout_keeps_state(release, Workload(self.stack, release), "--set=image.tag=next")
 
     def test_upgrade_without_volumes(self) -> None:
         release = self.release("no-volumes")
         self.assertIn("WARNING: persistence is disabled", release.deploy("--set=persistence.enabled=false"))
+        release.log_in()
         release.wait_until_healthy(3)
         workload = Workload(self.stack, release)
         workload.add_bulk_state(50_000)
@@ -178,22 +185,51 @@ class Chart(unittest.TestCase):
         slow_network = self.values(podAnnotations={BANDWIDTH: "10M"})
         self.assert_rollout_keeps_state(release, workload, "--reuse-values", slow_network)
 
-    def test_upgrade_from_the_released_chart(self) -> None:
-        release = self.release("released", level="baseline")
-        release.deploy(chart=released_directory("deploy/kubernetes/chart", self.cluster.root / "released"))
+    def test_upgrade_from_the_last_release(self) -> None:
+        released_server()
+        release = self.release("released")
+        release.deploy(f"--set=image.tag={RELEASED}", chart=self.released_chart())
         release.wait_until_healthy(3)
-        self.assert_rollout_keeps_state(release, Workload(self.stack, release), "--reuse-values", "--set=image.tag=next")
-        release.kubectl("get", "clusterrole", "kapacitor:released")
+        workload = Workload(self.stack, release)
+        self.assert_rollout_keeps_state(release, workload, "--reuse-values", "--set=image.tag=next")
+        self.assertTrue(self.may(release, "default", "patch", "apps", "deployments", "scale"))
 
-    def test_upgrade_keeps_a_cluster_role_without_the_namespace(self) -> None:
-        release, root = self.release("older", level="baseline", name="older"), self.cluster.root / "older"
-        release.deploy("--set=replicaCount=1", chart=released_directory("deploy/kubernetes/chart", root, "08c927d9"))
-        release.deploy("--reuse-values")
-        release.kubectl("get", "clusterrole", "older-kapacitor")
+    def test_upgrade_of_the_released_defaults_stops_and_says_what_to_set(self) -> None:
+        release, values = self.release("open"), "--set=replicaCount=1,rbac.discovery=true"
+        release.deploy(values, chart=self.released_chart())
+        [before] = release.pods()
+        refusal = release.deploy(values, fails=True)
+        self.assertEqual((refusal.count("\n  * "), release.pods()), (5, [before]))
+        # Without any values, Helm combines those of the release with the new defaults.
+        self.assertEqual(release.deploy(fails=True), refusal)
+
+        [flags] = re.findall("later upgrades: (.*)", refusal)
+        release.deploy(values, *shlex.split(flags))
+        release.wait_until_healthy(1)
+        self.assertNotIn("disable-handlers", str(release.pods()[0].container))
+        self.assertNotIn("KAPACITOR_KUBERNETES_NAMESPACE", release.pods()[0].variables)
+        self.assertEqual(release.kubectl("get", "networkpolicies", "--output=name"), "")
+        self.assertTrue(self.may(release, "default", "list", "", "pods"))
+        self.assertTrue(self.may(release, "default", "patch", "apps", "deployments", "scale"))
+
+        # A later upgrade that forgets the flags stops too.
+        self.assertEqual(release.deploy(values, fails=True), refusal)
+
+    def test_upgrade_of_the_released_production_values_needs_no_file(self) -> None:
+        release, chart = self.release("closed"), self.released_chart()
+        release.deploy(f"--values={chart}/values-production.yaml", "--set=replicaCount=1", chart=chart)
+        release.log_in()
+        [before] = release.pods()
+        self.assertNotIn("WARNING", release.deploy("--set=replicaCount=1"))
+        release.wait_until_healthy(1)
+
+        # A kubelet gives the pods that wait for their replacement the upgraded scripts.
+        [pod] = release.pods()
+        self.assertEqual(pod.sandbox.run(before.container["readinessProbe"]["exec"]["command"], pod.variables, 60), (True, ""))
 
     def test_pod_waits_until_it_can_be_spared(self) -> None:
         release = self.release("spared")
-        release.deploy(PRODUCTION, "--set=terminationGracePeriodSeconds=300")
+        release.deploy("--set=terminationGracePeriodSeconds=300")
         release.log_in()
         release.wait_until_healthy(3)
         hung, deleted, _ = release.pods()
@@ -209,13 +245,13 @@ class Chart(unittest.TestCase):
 
     def test_scale_down_and_up(self) -> None:
         release = self.release("scaling")
-        release.deploy(PRODUCTION, "--set=replicaCount=5")
+        release.deploy("--set=replicaCount=5")
         release.log_in()
         cluster_id = release.wait_until_healthy(5)["cluster-id"]
         workload, survivors = Workload(self.stack, release), release.pods()
         for count in 3, 1:
             with workload.writing():
-                notes = release.deploy(PRODUCTION, f"--set=replicaCount={count}")
+                notes = release.deploy(f"--set=replicaCount={count}")
             release.wait_until_healthy(count)
             self.assertEqual([(pod, pod.restarts) for pod in release.pods()[:count]], [(pod, 0) for pod in survivors[:count]])
         # A change needs quorum.
@@ -223,15 +259,17 @@ class Chart(unittest.TestCase):
 
         claims = [f"data-kapacitor-{ordinal}" for ordinal in range(1, 5)]
         self.assertIn(f"kubectl -n scaling delete pvc {' '.join(claims)}\n", notes)
-        self.assertIn(f"kubectl -n scaling delete pvc {' '.join(claims[:2])}\n", release.deploy(PRODUCTION, fails=True))
+        refusal = release.deploy("--set=replicaCount=3", fails=True)
+        self.assertIn(f"kubectl -n scaling delete pvc {' '.join(claims[:2])}\n", refusal)
         release.kubectl("delete", "pvc", *claims)
-        self.assertNotIn("delete pvc", release.deploy(PRODUCTION))
+        self.assertNotIn("delete pvc", release.deploy("--set=replicaCount=3"))
         self.assertEqual(release.wait_until_healthy(3)["cluster-id"], cluster_id)
         workload.check()
 
     def test_scale_down_is_refused_unless_members_can_be_removed(self) -> None:
         release = self.release("refused")
         release.deploy()
+        release.log_in()
         cluster_id = release.wait_until_healthy(3)["cluster-id"]
         # The Job gets this variable too, and so cannot reach the cluster.
         refusal = release.deploy("--set=replicaCount=1", "--set=envVars.KAPACITOR_HTTP_HTTPS_ENABLED=true", fails=True)

@@ -1,4 +1,4 @@
-# helm install kapacitor chart -f chart/values-production.yaml
+# The defaults of values.yaml that restrict access, and the consent to apply them to a release that runs without them.
 
 auth:
   enabled: true
@@ -12,3 +12,5 @@ scopeToNamespace: true
 
 rbac:
   namespaced: true
+
+confirmRestrictions: true

@@ -1,5 +1,4 @@
-# Names follow InfluxData's chart where it has the value. These defaults give an API without a password the right to scale
-# workloads in all namespaces: in production, also pass values-production.yaml.
+# Names follow InfluxData's chart where it has the value. The defaults are meant for production.
 
 image:
   repository: farad
@@ -22,7 +21,7 @@ service:
 extraPorts: []
 
 ingress:
-  # Also sets [farad] external-url, unless `config` or `envVars` does. Set auth.enabled, too.
+  # Also sets [farad] external-url, unless `config` or `envVars` does. Add the ingress controller to networkPolicy.apiFrom.
   enabled: false
   host: ""
   # A path such as /farad needs no rewrite rule.
@@ -32,7 +31,7 @@ ingress:
   tlsSecret: ""
   annotations: {}
 
-# For the Prometheus Operator.
+# For the Prometheus Operator. Add Prometheus to networkPolicy.apiFrom if it runs in another namespace.
 serviceMonitor:
   enabled: false
   labels: {}
@@ -67,7 +66,7 @@ envFrom: []
 # The text of a kapacitor.conf, which replaces the image's. Environment variables override it.
 config: ""
 
-# Further arguments of kapacitord: [-blacklist-cidrs, 169.254.0.0/16]
+# Further arguments of kapacitord: [-blacklist-cidrs, 10.1.0.0/16]
 extraArgs: []
 
 # Further volumes of the pod, and their mounts in the server's container.
@@ -82,6 +81,10 @@ existingSecret: ""
 
 # --- Security
 
+# Lets an upgrade restrict the installed release through auth.enabled, disableHandlers, networkPolicy.enabled, scopeToNamespace or
+# rbac.namespaced. Otherwise such an upgrade stops before it changes anything.
+confirmRestrictions: false
+
 # The secret that members authenticate each other with: at least 32 random characters. Empty: generated at installation.
 sharedSecret: ""
 
@@ -90,29 +93,29 @@ existingSharedSecret: ""
 
 auth:
   # Requires a user for the API, and creates the user admin.
-  enabled: false
+  enabled: true
   # A Secret with the key admin-password. Empty: the chart generates the Secret NAME-admin.
   existingSecret: ""
 
 # Kinds of handlers that tasks must not use, such as exec, log and sideload.
-disableHandlers: []
+disableHandlers: [exec]
 
 networkPolicy:
   # Opens the cluster ports to members only, and the API to the release's namespace.
-  enabled: false
+  enabled: true
   # Further peers that may use the API: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   apiFrom: []
   # Further ingress rules, for example for input ports.
   extraIngress: []
 
 # Makes the release's namespace the default of k8sAutoscale, and the only one in which scrapers discover targets.
-scopeToNamespace: false
+scopeToNamespace: true
 
 rbac:
   # Allows k8sAutoscale to scale workloads.
   create: true
   # Grants rights only in the release's namespace.
-  namespaced: false
+  namespaced: true
   # Also allows scrapers to list their targets: in all namespaces, even if `namespaced` is set, unless `scopeToNamespace` is.
   discovery: false
   # With `discovery`, and without `scopeToNamespace`: also allows reading the kubelets' metrics.
@@ -148,14 +151,14 @@ readinessProbe: {}
 
 # Copies files for sideload() from labelled ConfigMaps into each member's pod, and reloads them.
 sidecar:
-  # With auth.enabled, use 0.1.132 or later, which can log in.
-  image: kiwigrid/k8s-sidecar:0.1.116
+  # Versions before 0.1.132 cannot log in.
+  image: kiwigrid/k8s-sidecar:0.1.132
   imagePullPolicy: IfNotPresent
   resources: {}
   skipTlsVerify: false
   sideload:
     enabled: false
     label: kapacitor_sideload
-    # ALL for all namespaces. Empty: the release's namespace.
+    # ALL for all namespaces. Empty: the release's namespace, which is the only one that rbac.namespaced allows.
     searchNamespace: ""
     folder: /var/lib/kapacitor/sideload

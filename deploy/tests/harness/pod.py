@@ -81,7 +81,8 @@ class Pod:
                 if self.deleted.wait(RESTART_DELAY):
                     return self.report("Failed", 1)
         user = (self.spec["securityContext"] | self.container.get("securityContext", {})).get("runAsUser", 1000)
-        self.sandbox = Sandbox(stack, self.directory / "root", self.name, self.address, mounts, user)
+        tag = self.container["image"].partition(":")[2]
+        self.sandbox = Sandbox(stack, self.directory / "root", self.name, self.address, mounts, user, tag)
         if rate := self.inputs.pod["metadata"].get("annotations", {}).get(BANDWIDTH):
             self.sandbox.limit_download(f"{rate}bit")
         while True:
@@ -143,8 +144,10 @@ class Pod:
             elif "httpGet" in action:
                 get = action["httpGet"]
                 url = f"{get['scheme'].lower()}://{self.address}:{self.port(get['port'])}{get['path']}"
+                headers = {header["name"]: header["value"] for header in get.get("httpHeaders", [])}
+                request = urllib.request.Request(url, headers=headers)
                 # A kubelet does not verify certificates.
-                urllib.request.urlopen(url, timeout=timeout, context=ssl._create_unverified_context()).close()
+                urllib.request.urlopen(request, timeout=timeout, context=ssl._create_unverified_context()).close()
             else:
                 socket.create_connection((self.address, self.port(action["tcpSocket"]["port"])), timeout).close()
         except OSError as error:

@@ -42,10 +42,24 @@ def system_program(name: str) -> str:
     raise unittest.SkipTest(f"{name} is missing; make prerequisites-test-all installs it")
 
 
-def released_directory(path: str, destination: Path, commit: str = "") -> Path:
-    """Extracts a directory of a release, by default the last, from git, and returns its copy."""
+def last_release() -> str:
+    """The commit of the last release."""
     lines = (REPOSITORY / "tools/upgrade/releases.txt").read_text().splitlines()
-    commit = commit or [line.split()[0] for line in lines if line.strip() and not line.startswith("#")][-1]
+    return [line.split()[0] for line in lines if line.strip() and not line.startswith("#")][-1]
+
+
+def released_server() -> Path:
+    """The last release's kapacitord. Skips the test if it has not been built."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    server = cache / "farad/releases" / last_release() / "bin/kapacitord"
+    if not server.exists():
+        raise unittest.SkipTest(f"{server} is missing; make upgrade-test builds it")
+    return server
+
+
+def released_directory(path: str, destination: Path) -> Path:
+    """Extracts a directory of the last release from git, and returns its copy."""
+    commit = last_release()
     command = ["git", "-c", "safe.directory=*", "archive", commit, path]
     archive = subprocess.run(command, cwd=REPOSITORY, capture_output=True)
     if archive.returncode:

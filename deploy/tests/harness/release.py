@@ -18,6 +18,9 @@ from .receiver import Receiver
 
 CHART = DEPLOY / "kubernetes/chart"
 PRODUCTION = f"--values={CHART}/values-production.yaml"
+# Disables everything that restricts access by default.
+OPEN = ("--set=auth.enabled=false,networkPolicy.enabled=false,scopeToNamespace=false,rbac.namespaced=false",
+        "--set-json=disableHandlers=[]")
 # Enough for every shard to have some.
 HOSTS = [f"host-{number}" for number in range(60)]
 TASK = """
@@ -90,9 +93,9 @@ class Workload:
         self.wait_for_notifications("CRITICAL")
 
     def write(self, value: int) -> None:
-        """Writes a point for each host, and retries like a well-behaved client."""
+        """Writes a point for each host without a retention policy, and retries, as Telegraf does."""
         body, key = "".join(f"cpu,host={host} value={value}i\n" for host in HOSTS), secrets.token_hex(8)
-        self.release.cluster.wait("accepted write", lambda: self.release.request("/write?db=db&rp=autogen", body, key))
+        self.release.cluster.wait("accepted write", lambda: self.release.request("/write?db=db", body, key))
         self.rounds += value
 
     def add_bulk_state(self, groups: int) -> None:

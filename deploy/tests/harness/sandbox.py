@@ -1,6 +1,6 @@
 """A container runtime: runs a container's commands with their own network, host name, root directory and user.
 
-The image is this machine's /usr with the files of deploy/docker and the binaries under test.
+The image is this machine's /usr with the files of deploy/docker and the binaries under test, or those of the last release.
 """
 
 import os
@@ -14,9 +14,11 @@ from typing import IO
 from . import network
 from .control_plane import NODE_ADDRESS
 from .processes import run
-from .programs import DEPLOY, PATH, binaries, system_program
+from .programs import DEPLOY, PATH, binaries, released_directory, released_server, system_program
 
 BRIDGE = "pods"
+# The tag of the image that has the last release's server and files.
+RELEASED = "released"
 IMAGE_FILES = {
     "entrypoint.sh": "entrypoint.sh",
     "healthcheck.sh": "healthcheck.sh",
@@ -28,23 +30,28 @@ HOST_DIRECTORIES = "/bin", "/dev", "/etc/alternatives", "/etc/ssl", "/lib", "/li
 class Sandbox:
     """`mounts` maps paths in the container to files and directories of the node."""
 
-    def __init__(self, stack: ExitStack, root: Path, hostname: str, address: str, mounts: dict[str, Path], user: int) -> None:
+    def __init__(self, stack: ExitStack, root: Path, hostname: str, address: str, mounts: dict[str, Path], user: int,
+                 tag: str = "latest") -> None:
         self.root, self.user = root, user if network.can_switch_users() else 0
+        files, server = DEPLOY / "docker", binaries() / "kapacitord"
+        if tag == RELEASED:
+            files, server = released_directory("deploy/docker", root.with_name("release")), released_server()
+            mounts = mounts | {"/opt/farad/kapacitord": server}
         for source, path in IMAGE_FILES.items():
             (root / path).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(DEPLOY / "docker" / source, root / path)
+            shutil.copy(files / source, root / path)
         (root / "etc/host.conf").write_text("multi on\n")
         (root / "etc/nsswitch.conf").write_text("hosts: files\n")
         for writable in "tmp", "var/lib/kapacitor":
             (root / writable).mkdir(parents=True)
             (root / writable).chmod(0o777)
-        run([DEPLOY / "tests/copy-libraries.sh", binaries() / "kapacitord", root])
+        run([DEPLOY / "tests/copy-libraries.sh", server, root])
 
         host = {path: Path(path) for path in HOST_DIRECTORIES if os.path.exists(path)}
         script = [f"hostname {hostname}"]
         for path, origin in sorted((host | {"/opt/farad": binaries()} | mounts).items()):
             target = shlex.quote(f"{root}{path}")
-            script += [f"{'mkdir -p' if origin.is_dir() else 'touch'} {target}"]
+            script += [f"test -e {target} || {'mkdir -p' if origin.is_dir() else 'touch'} {target}"]
             script += [f"mount --rbind {shlex.quote(str(origin))} {target}"]
         # Holds the namespaces until its input is closed. The mounts are invisible outside them.
         command = ["unshare", "--net", "--uts", "--mount", "sh", "-ec", "\n".join([*script, "echo ready", "exec cat"])]

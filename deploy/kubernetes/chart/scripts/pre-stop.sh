@@ -5,8 +5,7 @@ set -u
 # shellcheck source-path=SCRIPTDIR
 source "${0%/*}/ctl.sh"
 
-# Waiting is futile if the image cannot tell, the server does not respond, or the cluster can never spare a member.
-kapacitorctl help member can-stop >/dev/null 2>&1 || exit 0
+# Waiting is futile if the server does not respond, or the cluster can never spare a member.
 members=$(ctl localhost -timeout 5s member list | grep -c ':9091 ')
 ((members >= 3)) || exit 0
 

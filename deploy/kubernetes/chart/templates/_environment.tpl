@@ -26,7 +26,7 @@
 - {name: KAPACITOR_REPLAY_DIR, value: /var/lib/kapacitor/replay}
 {{- end }}
 
-{{- if (.Values.auth).enabled }}
+{{- if include "kapacitor.requiresLogin" . }}
 - {name: KAPACITOR_HTTP_AUTH_ENABLED, value: "true"}
 - name: KAPACITOR_AUTH_ADMIN_PASSWORD
   valueFrom:
@@ -40,7 +40,7 @@
 {{- end }}
 {{- end }}
 
-{{- if not (regexMatch `(?m)^\s*\[\[?kubernetes\]` $config) }}
+{{- if not (include "kapacitor.configuresKubernetes" .) }}
 - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
 - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}
 {{- if .Values.scopeToNamespace }}

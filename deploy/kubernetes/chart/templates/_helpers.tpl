@@ -33,6 +33,17 @@ subjects:
 {{- .Values.auth.existingSecret | default (printf "%s-admin" (include "kapacitor.name" .)) }}
 {{- end }}
 
+{{- /* Not empty if the chart enables authentication. envVars overrides auth.enabled, and a password without authentication is an error. */ -}}
+{{- define "kapacitor.requiresLogin" -}}
+{{- $isOverridden := regexMatch "^(?i)(false|f|0)$" (toString (.Values.envVars).KAPACITOR_HTTP_AUTH_ENABLED) }}
+{{- if and (.Values.auth).enabled (not $isOverridden) }}true{{ end }}
+{{- end }}
+
+{{- /* Not empty if `config` has a Kubernetes section of its own. */ -}}
+{{- define "kapacitor.configuresKubernetes" -}}
+{{- if regexMatch `(?m)^\s*\[\[?kubernetes\]` (.Values.config | default "") }}true{{ end }}
+{{- end }}
+
 {{- define "kapacitor.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -13,8 +13,8 @@ metadata:
 {{- if .Values.rbac.create }}
 {{- $prefix := ternary "" "Cluster" .Values.rbac.namespaced }}
 {{- $name := include "kapacitor.name" . }}
-{{- /* Cluster-wide names include the namespace, unless the release already has a ClusterRole without it. */}}
-{{- if and $prefix (not (include "kapacitor.owns" (list . (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" $name)))) }}
+{{- /* Cluster-wide names include the namespace. */}}
+{{- if $prefix }}
 {{- $name = printf "%s:%s" $name (include "kapacitor.namespace" .) }}
 {{- end }}
 apiVersion: rbac.authorization.k8s.io/v1

@@ -4,6 +4,11 @@
 {{- if and $persistence.existingClaim (gt (int .Values.replicaCount) 1) }}
 {{- fail "persistence.existingClaim is for one member: each needs a volume of its own" }}
 {{- end }}
+{{- $variables := .Values.envVars | default dict }}
+{{- $mayRequireLogin := or (.Values.auth).enabled (hasKey $variables "KAPACITOR_HTTP_AUTH_ENABLED") .Values.envFrom (contains "auth-enabled" (.Values.config | default "")) }}
+{{- if and $variables.KAPACITOR_AUTH_ADMIN_PASSWORD (not $mayRequireLogin) }}
+{{- fail "the server does not start with a password but without authentication: set auth.enabled, or remove KAPACITOR_AUTH_ADMIN_PASSWORD from envVars" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -85,7 +90,12 @@ spec:
             {{- with .Values.readinessProbe }}
             {{- toYaml . | nindent 12 }}
             {{- else }}
-            exec: {command: [bash, /etc/kapacitor-chart/scripts/ready.sh]}
+            httpGet:
+              path: /ready
+              port: api
+              scheme: {{ ternary "HTTPS" "HTTP" (eq (toString (.Values.envVars).KAPACITOR_HTTP_HTTPS_ENABLED) "true") }}
+              # The server does not log the requests of this user agent.
+              httpHeaders: [{name: User-Agent, value: farad-readiness}]
             periodSeconds: 2
             timeoutSeconds: 5
             {{- end }}
