@@ -1,8 +1,11 @@
-//! Where the latest terms of each shard's log began, which fences off the events of lost entries.
+//! Where terms of a shard's log began, for leaders that lack committed entries.
 //!
-//! A power failure can elect a leader that lacks committed entries. A former leader that has kept them may publish their
-//! events at any time, and the events of new entries at the same indexes would then count as replays. The events that it has
-//! already published stay, and their alert nodes continue from them.
+//! The recovery of a lost shard can leave such a leader. The published events of the lost entries stay, and their alert nodes
+//! continue from them.
+//!
+//! In cluster version 5 a power failure can, too, because members acknowledge entries before they flush them. A former leader that
+//! has kept the entries may then publish their events at any time, and the events of new entries at the same indexes would count as
+//! replays. Until version 6, every term is therefore recorded, which fences off those events.
 //!
 //! A shard's terms must never fall while they are recorded. A recovered shard continues above them, and a new group or cluster
 //! starts without them.
@@ -21,9 +24,22 @@ const CLOCK_TOLERANCE: Time = 10_000_000_000;
 pub(crate) type TermStarts = BTreeMap<u64, u64>;
 
 impl Catalog {
+    /// Whether every leader records its term, and events carry theirs.
+    pub fn fences_terms(&self) -> bool {
+        self.has_version_5() && !self.has_version_6()
+    }
+
+    /// Whether a leader whose log ends at `last_index` must propose [`crate::Command::BeginTerm`].
+    pub fn needs_term_start(&self, shard: u32, last_index: u64) -> bool {
+        self.fences_terms() || self.has_lost_events(shard, last_index)
+    }
+
+    fn has_lost_events(&self, shard: u32, last_index: u64) -> bool {
+        self.alerting.marks.last_taken_index(shard) > last_index
+    }
+
     pub(crate) fn begin_term(&mut self, shard: u32, term: u64, last_index: u64, clock: Time) -> Outcome {
-        let has_lost_events = self.alerting.marks.last_taken_index(shard) > last_index;
-        if has_lost_events && term > self.last_term(shard) {
+        if self.has_lost_events(shard, last_index) && term > self.last_term(shard) {
             self.alerting.reset_changed_since(clock.saturating_sub(CLOCK_TOLERANCE));
         }
 
@@ -77,6 +93,16 @@ mod tests {
         };
         catalog.apply(catalog.applied() + 1, &command).unwrap();
         catalog.alerting().marks.last_taken_index(0)
+    }
+
+    #[test]
+    fn from_version_6_only_a_leader_that_lacks_published_events_records_its_term() {
+        let mut catalog = Catalog::of_alerting(Default::default());
+        publish(&mut catalog, 1, 10);
+        for (version, expected) in [(5, [true, true]), (6, [true, false])] {
+            *catalog.roster.version.edit() = Some(version);
+            assert_eq!([9, 10].map(|last_index| catalog.needs_term_start(0, last_index)), expected);
+        }
     }
 
     #[test]

@@ -139,11 +139,7 @@ struct Home {
 
 fn home() -> Home {
     let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-    let options = store::Options {
-        segment_bytes: 64 << 10,
-        sync: store::Sync::Interval(LIMIT),
-        ..store::Options::default()
-    };
+    let options = store::Options { segment_bytes: 64 << 10, ..store::Options::default() };
     let (log, _) = Log::open(dir.path().join("log"), options).unwrap();
     let state = State::open(dir.path().join("state")).unwrap();
     Home { dir, log: Arc::new(log), state: Arc::new(state) }
@@ -158,7 +154,7 @@ impl Home {
             commit_notice_delay: Duration::from_millis(2),
         };
         let spool = self.dir.path().join("spool");
-        let options = Options { me: ME, group, timing, sync: group == 0, spool, joins: false };
+        let options = Options { me: ME, group, timing, spool, joins: false };
         let log = Arc::clone(&self.log);
         let state = Arc::clone(&self.state);
         Group::start(options, log, state, Arc::new(IsolatedCarrier), notes.clone()).await
@@ -333,11 +329,12 @@ async fn invalid_requests_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_power_failure_without_sync_loses_entries_but_not_the_membership() {
+async fn a_committed_entry_survives_a_power_failure() {
     let home = home();
     let notes = Notes::default();
     let group = home.bootstrapped(8, &notes).await;
-    group.propose(proposal("points")).await.unwrap();
+    home.log.slow_down(Duration::from_millis(50));
+    let (committed, _) = group.propose(proposal("points")).await.unwrap();
     home.log.power_off();
     group.stop().await;
     drop(group);
@@ -352,7 +349,7 @@ async fn a_power_failure_without_sync_loses_entries_but_not_the_membership() {
     let Home { dir, log, .. } = home;
     drop(log);
     let (log, _) = Log::open(dir.path().join("log"), store::Options::default()).unwrap();
-    assert_eq!(log.last_index(8), Some(0));
+    assert_eq!(log.last_index(8), Some(committed.index));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -148,7 +148,6 @@ impl Retries {
         progress.submission = None;
 
         if let Some(position) = progress.position
-            && options.sync == store::Sync::Always
             && self.host.recovery.log.durable(position).await.is_err()
         {
             progress.committed.clear();

@@ -178,7 +178,7 @@ impl<'e> Write<'e> {
         self.parser.is_refused()
     }
 
-    /// Accepts the write: on return its points are logged and queued for the tasks.
+    /// Accepts the write: on return its points are on disk, and queued for the tasks.
     pub async fn finish(mut self) -> Result<WriteReceipt, WriteError> {
         let parsed = match self.end() {
             parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
@@ -194,9 +194,7 @@ impl<'e> Write<'e> {
         let position = admitted?;
         let refused = self.count(counts);
 
-        if let Some(position) = position
-            && self.engine.host.options.sync == store::Sync::Always
-        {
+        if let Some(position) = position {
             self.engine.host.recovery.log.durable(position).await?;
         }
         Ok(WriteReceipt { summary: parsed?, refused })

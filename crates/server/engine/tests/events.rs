@@ -108,7 +108,7 @@ async fn deliveries_resume_after_a_crash() {
     member.stop().await;
 }
 
-/// A power failure may truncate a shard's log, while the events of the lost entries survive.
+/// A shard's log may have lost entries whose events were published, as after its recovery.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_entries_in_the_places_of_lost_ones_have_events() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -253,30 +253,5 @@ async fn a_task_started_again_finds_the_levels_it_left() {
     let notified = lines(&file);
     assert_eq!(notified.len(), 12);
     assert!(notified[11].contains("\"previousLevel\":\"CRITICAL\""), "{}", notified[11]);
-    member.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_is_durable_before_the_events_it_led_to() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let late =
-        |options: &mut engine::Options| options.sync = store::Sync::Interval(Duration::from_secs(3600));
-    let member = Member::open_with(dir.path(), late).await;
-    member.define("t", &alert(".topic('x')")).await;
-    member.write("m,host=a v=1 1\n").await;
-    member.engine.settle().await;
-    assert!(member.engine.stats().log.pending_bytes > 0, "points alone may wait");
-
-    member.write("m,host=a v=50 2\n").await;
-    member.engine.settle().await;
-    assert_eq!(member.engine.stats().log.pending_bytes, 0);
-
-    member.write("m,host=a v=1 3\n").await;
-    member.checkpoint().await;
-    let marks = 4 * 40;
-    assert!(
-        member.engine.stats().log.pending_bytes <= marks,
-        "only the purge marks that follow a checkpoint may wait"
-    );
     member.stop().await;
 }

@@ -180,14 +180,8 @@ impl Member {
         };
         let carrier = Arc::new(Relay::new(me, network.carrier()));
 
-        let group = raft::Options {
-            me,
-            group: 0,
-            timing: options.raft.clone(),
-            sync: true,
-            spool: spool(&host),
-            joins: false,
-        };
+        let group =
+            raft::Options { me, group: 0, timing: options.raft.clone(), spool: spool(&host), joins: false };
 
         let log = host.recovery.log.clone();
         let state = host.recovery.state.clone();

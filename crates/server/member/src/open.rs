@@ -284,9 +284,8 @@ fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
         0 => options.past_log_bytes_max,
         max => options.past_log_bytes_max.min(max / 2),
     };
-    let sync = options.sync;
     let segment_bytes = options.log_segment_bytes;
-    let log_options = store::log::Options { sync, segment_bytes, purged_bytes_max };
+    let log_options = store::log::Options { segment_bytes, purged_bytes_max };
     let (log, found) = Log::open(data_dir.log_dir(), log_options)?;
     tracing::info!(entries = found.entries, segments = found.segments, took = ?found.took, "opened the log");
 

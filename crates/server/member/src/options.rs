@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use store::{DataDir, Sync};
+use store::DataDir;
 
 /// Thirty days: beyond any accidental clock skew, and beyond most forecasts.
 pub const FUTURE_LIMIT: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -30,8 +30,6 @@ pub struct Options {
     pub shards: u32,
     /// Threads that run the shards; 0 means one per core.
     pub workers: usize,
-    /// When writes are flushed to disk.
-    pub sync: Sync,
     pub log_segment_bytes: u64,
     /// Longest time between two checkpoints of a shard that has work.
     pub checkpoint_interval: Duration,
@@ -104,7 +102,7 @@ pub struct Options {
 }
 
 /// Builds the options of an engine with a different data directory.
-pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, Failure> + Send + std::marker::Sync>;
+pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, Failure> + Send + Sync>;
 
 /// Settings for continuing without quorum.
 #[derive(Clone)]
@@ -210,7 +208,6 @@ impl Options {
             shards: 0,
             workers: 0,
             trial: false,
-            sync: Sync::Always,
             log_segment_bytes: store::log::Options::default().segment_bytes,
             checkpoint_interval: Duration::from_secs(10),
             log_bytes_max: 4 << 30,

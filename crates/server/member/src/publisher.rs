@@ -100,7 +100,7 @@ fn command(host: &Host, membership: &dyn Membership, order: Order, events: &[Run
 
     let events = events.iter().map(|queued| (queued.event.clone(), queued.revision)).collect();
 
-    if membership.has_terms() && host.catalog().has_version_5() {
+    if membership.has_terms() && host.catalog().fences_terms() {
         return Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits };
     }
 

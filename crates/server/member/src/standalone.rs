@@ -77,8 +77,6 @@ struct LocalJournal {
     next_index: AtomicU64,
     /// Bytes of checkpointed log to retain.
     keep_bytes: u64,
-    /// Whether points are flushed to disk before they are acknowledged.
-    is_sync: bool,
 }
 
 impl Standalone {
@@ -109,8 +107,7 @@ impl Standalone {
             let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
             let next_index = AtomicU64::new(next);
 
-            let is_sync = host.options.sync == store::Sync::Always;
-            let journal = LocalJournal { log, state, feed: feed.clone(), next_index, keep_bytes, is_sync };
+            let journal = LocalJournal { log, state, feed: feed.clone(), next_index, keep_bytes };
             let journal = Arc::new(journal);
             let replica = Arc::new(Replica::new(journal.clone(), feed, recovery.clock.clone()));
             host.replicas.write().insert(shard, replica.clone());
@@ -322,7 +319,7 @@ impl Journal for LocalJournal {
     }
 
     fn propose(&self, _term: u64, proposal: Proposal) -> PendingProposal {
-        let waits = self.is_sync && proposal.kind == kind::POINTS;
+        let waits = proposal.kind == kind::POINTS;
         let appended = append_local(&self.log, &[self.next(proposal.kind, &proposal.bytes)]);
         let proposed = match appended {
             Ok(position) => {

@@ -23,7 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval between checks that the intake is still open.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Entries per batch when padding a log that a power failure truncated.
+/// Entries per batch when padding a log that has lost entries.
 const PADDING_BATCH_MAX: u64 = 10_000;
 
 /// Where a leader begins.
@@ -79,8 +79,8 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
     }
 }
 
-/// Starts and stops tasks to match the catalog, and only then admits points: a power failure may have lost task starts from
-/// the log. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
+/// Starts and stops tasks to match the catalog, and only then admits points: the previous leader may have failed before it logged
+/// them. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
 pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -> bool {
     let has_version_5 = host.catalog().has_version_5();
     replica.intake.with(|open| open.timekeeper.is_enabled |= has_version_5);
@@ -188,9 +188,9 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
     replica.intake.with(|open| open.tables = Some(tables)).is_some()
 }
 
-/// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
-/// entries at those indexes would count as duplicates. A former leader that has kept the lost entries can publish their events
-/// until it is [fenced](catalog::terms). Returns false if leadership was lost.
+/// Pads the log up to the last entry whose events were published, because events of new entries at those indexes would count as
+/// duplicates. The log can be shorter after the recovery of a lost shard, or after a power failure in
+/// [cluster version 5](catalog::terms). Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
     let published = host.catalog().alerting().marks.last_taken_index(replica.shard);
     let no_op = TaskEntry::Stop { task: String::new() };

@@ -21,6 +21,6 @@ pub use error::{Error, Result};
 pub use files::free_bytes;
 pub use flushes::Flushes;
 pub use format::Format;
-pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, Sync, TornTail};
+pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, TornTail};
 pub use marks::{Mark, Marks};
 pub use state::{Batch, Family, State};

@@ -3,7 +3,7 @@
 //! Every record belongs to a group and has the index after the group's last one. Records are appended to
 //! preallocated files, usually of 64 MiB, which are recycled when no group needs them; `log/format.rs`
 //! describes the format. An append returns once the bytes are in the kernel, so they survive the death of the
-//! process. [`Log::durable`] waits until they are flushed to disk.
+//! process. Their flush begins immediately, or after the one in progress, and [`Log::durable`] waits for it.
 //!
 //! * After a crash, all records of an append call are there or none. They are contiguous.
 //! * Callers do not hand their records to another thread: the caller that holds the writer also writes what
@@ -53,20 +53,10 @@ use self::writer::{LogContext, Writer};
 use crate::error::{Error, Result};
 use crate::flushes::Flushes;
 
-/// When appended bytes are flushed to disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sync {
-    /// As soon as they are written; concurrent writes share a flush.
-    Always,
-    /// At most this long after they were written. [`Log::durable`] still flushes immediately.
-    Interval(Duration),
-}
-
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
     /// In bytes, clamped to the range from 4 KiB to 1 GiB.
     pub segment_bytes: u64,
-    pub sync: Sync,
     /// The newest segments are retained up to this many bytes, even if all their entries are purged. They never
     /// take more than an eighth of the free disk.
     pub purged_bytes_max: u64,
@@ -74,7 +64,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Options { segment_bytes: 64 << 20, sync: Sync::Interval(Duration::from_secs(1)), purged_bytes_max: 0 }
+        Options { segment_bytes: 64 << 20, purged_bytes_max: 0 }
     }
 }
 
@@ -146,7 +136,7 @@ impl Log {
             segment_bytes,
             purged_bytes_max: options.purged_bytes_max,
             index: Mutex::new(recovered.index),
-            syncer: Syncer::new(options.sync, Arc::clone(&recovered.active), position),
+            syncer: Syncer::new(Arc::clone(&recovered.active), position),
             supply: Supply::default(),
             counters: Default::default(),
         });
@@ -269,8 +259,6 @@ impl Log {
         let freed = self.context.index.lock().release(active, purged_bytes_max);
         if !freed.is_empty() {
             self.context.supply.free(freed, position);
-            // A flush that fails is reported to the next caller; the segments then simply stay.
-            let _ = self.context.syncer.request(position);
         }
     }
 
@@ -308,8 +296,7 @@ impl Log {
         self.change(Op::Forget, group, 0)
     }
 
-    /// Completes once everything up to `position` is flushed to disk. The call itself asks for the flush, not
-    /// the first poll. The future does not borrow the log.
+    /// Completes once everything up to `position` is flushed to disk. The future does not borrow the log.
     ///
     /// # Errors
     /// [`Error::SyncFailed`], or [`Error::Closed`] when the log is dropped first.

@@ -4,7 +4,7 @@ use crate::support;
 use std::sync::Arc;
 
 use crate::support::{append, check, entries, fill, open, open_with, payload, segments};
-use store::{Error, Log, Options, Record, Sync};
+use store::{Error, Log, Options, Record};
 
 #[test]
 fn entries_read_back_before_and_after_reopening() {
@@ -303,40 +303,39 @@ fn a_reader_and_a_purge_do_not_disturb_each_other() {
 }
 
 #[tokio::test]
-async fn durable_completes_in_either_policy() {
-    for sync in [Sync::Always, support::NEVER] {
-        let dir = tempfile::tempdir().unwrap();
-        let (log, _) =
-            Log::open(dir.path(), Options { segment_bytes: 4096, sync, ..Options::default() }).unwrap();
+async fn appends_that_arrive_during_a_flush_share_the_next_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path(), 4096);
 
-        let mut positions = Vec::new();
-        for index in 1..=50 {
-            positions.push(append(&log, 1, index, &payload(1, index, 200)).unwrap());
-        }
-
-        assert!(positions.is_sorted());
-        let last = *positions.last().unwrap();
-        log.durable(last).await.unwrap();
-        assert!(log.durable_position() >= last);
-
-        log.wait_durable(positions[3]).unwrap();
-        let stats = log.stats();
-        assert!(stats.syncs > 0 && stats.sync_time_max <= stats.sync_time, "{stats:?}");
-        assert_eq!(stats.pending_bytes, 0);
+    let held = support::hold_flushes(&log);
+    let mut positions = Vec::new();
+    for index in 1..=50 {
+        positions.push(append(&log, 1, index, &payload(1, index, 200)).unwrap());
     }
+    assert!(positions.is_sorted() && log.durable_position() < positions[0]);
+    drop(held);
+
+    let last = *positions.last().unwrap();
+    log.durable(last).await.unwrap();
+    assert!(log.durable_position() >= last);
+
+    log.wait_durable(positions[3]).unwrap();
+    let stats = log.stats();
+    assert!((1..=2).contains(&stats.syncs) && stats.sync_time_max <= stats.sync_time, "{stats:?}");
+    assert_eq!(stats.pending_bytes, 0);
 }
 
 #[test]
-fn a_short_interval_flushes_without_being_asked() {
+fn every_append_is_flushed_without_being_asked() {
     let dir = tempfile::tempdir().unwrap();
-    let sync = Sync::Interval(std::time::Duration::from_millis(1));
-    let (log, _) =
-        Log::open(dir.path(), Options { segment_bytes: 4096, sync, ..Options::default() }).unwrap();
-    let position = append(&log, 1, 1, b"entry").unwrap();
-    while log.durable_position() < position {
-        std::thread::yield_now();
+    let log = open(dir.path(), 4096);
+    for index in 1..=20 {
+        let position = append(&log, 1, index, b"entry").unwrap();
+        while log.durable_position() < position {
+            std::thread::yield_now();
+        }
     }
-    assert!(log.stats().syncs >= 1);
+    assert!(log.stats().syncs >= 20);
 }
 
 #[test]

@@ -5,7 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::{
-    append, check, copy, entries, fill, open, open_with, options, payload, pretend_restart, segments,
+    append, check, copy, entries, fill, hold_flushes, open, open_with, options, payload, pretend_restart,
+    segments,
 };
 use store::{Error, Log, Record};
 
@@ -34,6 +35,7 @@ fn survivors(dir: &Path, len: usize) -> u64 {
 fn a_file_cut_anywhere_near_its_end_keeps_every_whole_entry() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 64 << 10);
+    let _held = hold_flushes(&log);
     let len = 21;
     fill(&log, 1, 1..=20, len);
 
@@ -56,6 +58,7 @@ fn a_file_cut_anywhere_near_its_end_keeps_every_whole_entry() {
 fn zeros_in_place_of_the_tail_are_a_torn_tail() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 64 << 10);
+    let _held = hold_flushes(&log);
     fill(&log, 1, 1..=20, 100);
 
     let end = 64 + log.stats().bytes;
@@ -76,6 +79,7 @@ fn zeros_in_place_of_the_tail_are_a_torn_tail() {
 fn a_call_is_whole_or_absent() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 64 << 10);
+    let _held = hold_flushes(&log);
     fill(&log, 1, 1..=5, 10);
 
     let bytes: Vec<_> = (6..=9).map(|index| payload(1, index, 10)).collect();
@@ -169,6 +173,7 @@ fn a_hole_is_damage_unless_a_power_cut_explains_it() {
 
     let position = append(&log, 1, 11, &payload(1, 11, 56)).unwrap();
     log.wait_durable(position).unwrap();
+    let _held = hold_flushes(&log);
     fill(&log, 1, 12..=20, 56);
 
     let crash = |index, restarted| {
@@ -200,6 +205,7 @@ fn a_hole_is_damage_unless_a_power_cut_explains_it() {
 fn truncated_entries_never_reappear() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 64 << 10);
+    let _held = hold_flushes(&log);
     fill(&log, 1, 1..=20, 56);
 
     let copied = tempfile::tempdir().unwrap();
@@ -220,6 +226,7 @@ fn truncated_entries_never_reappear() {
 fn a_hole_in_an_earlier_unflushed_segment_cuts_the_later_ones() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 4096);
+    let _held = hold_flushes(&log);
     fill(&log, 1, 1..=100, 100);
 
     let copied = tempfile::tempdir().unwrap();
@@ -267,6 +274,7 @@ fn a_record_crafted_inside_a_payload_is_not_taken_for_one() {
     // A client that knows another log's bytes replays them in its payload.
     let other = tempfile::tempdir().unwrap();
     let victim = open(other.path(), 64 << 10);
+    let _held = hold_flushes(&victim);
     append(&victim, 1, 1, &own[..1000]).unwrap();
 
     let end = (64 + victim.stats().bytes) as usize;

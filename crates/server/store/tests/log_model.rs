@@ -167,7 +167,7 @@ fn run(steps: &[Step]) {
                 log = open(dir.path());
             }
             Step::Crash | Step::PowerCut => {
-                // Copied while it is open and nothing is flushed. All the bytes are there, so that
+                // Copied while it is open, whether or not it is flushed. All the bytes are there, so that
                 // even a power cut may lose nothing.
                 let copied = tempfile::tempdir().unwrap();
                 copy(dir.path(), copied.path());

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{check, copy, fill, open, payload, pretend_restart, segments};
+use crate::support::{check, copy, fill, hold_flushes, open, payload, pretend_restart, segments};
 use proptest::prelude::*;
 use store::Record;
 
@@ -65,9 +65,11 @@ proptest! {
         log.wait_durable(log.append(&[]).unwrap()).unwrap();
         let before = tempfile::tempdir().unwrap();
         copy(dir.path(), before.path());
+        let held = hold_flushes(&log);
         append_pairs(&log, flushed + 1, flushed + more, len);
         let after = tempfile::tempdir().unwrap();
         copy(dir.path(), after.path());
+        drop(held);
         drop(log);
 
         let mut bits = kept.iter().cycle();

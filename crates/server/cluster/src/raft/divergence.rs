@@ -1,8 +1,10 @@
 //! Keeps replicas from differing after a quorum has lost committed entries.
 //!
-//! Without `sync`, an entry counts before it is flushed, so a power failure can elect a leader that lacks it. openraft assumes
-//! that this never happens: it skips a leader's entries up to its own commit index without comparing them. Every request of a
-//! leader is therefore checked here first.
+//! [`super::force_voter`] can make a leader of a replica that lacks such entries, while a learner or a former voter that was down
+//! still has them. So can a power failure in cluster version 5, whose members acknowledge entries before they flush them.
+//!
+//! openraft assumes that this never happens: it skips a leader's entries up to its own commit index without comparing them.
+//! Every request of a leader is therefore checked here first.
 
 use std::cmp::Ordering;
 

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
@@ -27,8 +27,6 @@ const READ_BYTES_MAX: usize = 2 << 20;
 const READ_ENTRIES_MAX: u64 = 1024;
 /// Records that are written to the log with one call, in bytes.
 const WRITE_BYTES_MAX: usize = 16 << 20;
-/// Interval at which a group without `sync` saves its commit mark.
-const COMMITTED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Wait between two attempts to write to a full disk.
 const DISK_FULL_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -130,8 +128,8 @@ struct SharedLog {
     group: u64,
     fault: Fault,
     elections: AtomicU64,
-    /// Appends that wait to be durable go here; `None` without `sync`.
-    flushes: Option<mpsc::UnboundedSender<Flush>>,
+    /// Appends that wait to be durable go here.
+    flushes: mpsc::UnboundedSender<Flush>,
     inner: Mutex<Inner>,
 }
 
@@ -141,7 +139,6 @@ struct Inner {
     purged: Option<EntryId>,
     last: Option<EntryId>,
     committed: Option<EntryId>,
-    committed_saved: Option<Instant>,
     /// Saves the commit mark in the background, and removes itself when that is up to date.
     mark_writer: Option<JoinHandle<()>>,
     written: Option<store::Position>,
@@ -171,15 +168,8 @@ impl SharedLog {
 }
 
 impl Entries {
-    /// Opens the log of a group. The log and its marks must agree (see `settle`). With `sync`, entries count
-    /// only when they are durable, and the call must be made inside a runtime.
-    pub(crate) fn open(
-        log: Arc<Log>,
-        marks: Marks,
-        group: u64,
-        sync: bool,
-        fault: Fault,
-    ) -> Result<Entries, Error> {
+    /// Opens the log of a group. The log and its marks must agree (see `settle`). Must be called inside a runtime.
+    pub(crate) fn open(log: Arc<Log>, marks: Marks, group: u64, fault: Fault) -> Result<Entries, Error> {
         let purged = marks.purged()?;
         let last = match log.last_index(group) {
             Some(index) => Some(id_at(&log, group, index)?),
@@ -188,13 +178,8 @@ impl Entries {
 
         let committed = valid_commit_mark(&log, &marks, group)?;
         let inner = Inner { vote: marks.vote()?, purged, last, committed, ..Inner::default() };
-        let flushes = if sync {
-            let (flushes, waiting) = mpsc::unbounded_channel();
-            tokio::spawn(flush(Arc::clone(&log), group, fault.clone(), waiting));
-            Some(flushes)
-        } else {
-            None
-        };
+        let (flushes, waiting) = mpsc::unbounded_channel();
+        tokio::spawn(flush(Arc::clone(&log), group, fault.clone(), waiting));
 
         let elections = AtomicU64::new(0);
         let inner = Mutex::new(inner);
@@ -371,8 +356,8 @@ async fn flush(log: Arc<Log>, group: u64, fault: Fault, mut waiting: mpsc::Unbou
     }
 }
 
-/// The commit mark, if the log has that entry. After a power failure the log may end before it, or have another entry in its
-/// place, which must not be applied.
+/// The commit mark, if the log has that entry. Others can commit an entry before it is flushed here, so after a power failure
+/// the log may end before the mark, or have another entry in its place, which must not be applied.
 fn valid_commit_mark(log: &Log, marks: &Marks, group: u64) -> Result<Option<EntryId>, Error> {
     let bounds = log.bounds(group);
     let (Some(mark), Some(first), Some(last)) = (marks.committed()?, bounds.first, bounds.last) else {
@@ -469,12 +454,10 @@ impl RaftLogStorage<Types> for Entries {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         // Once a vote is durable, openraft assumes that all earlier appends are durable too.
-        if self.shared.flushes.is_some() {
-            let written = self.shared.inner.lock().written;
-            if let Some(written) = written {
-                let durable = self.shared.log.durable(written).await;
-                durable.map_err(|error| self.fault("flush the log", error))?;
-            }
+        let written = self.shared.inner.lock().written;
+        if let Some(written) = written {
+            let durable = self.shared.log.durable(written).await;
+            durable.map_err(|error| self.fault("flush the log", error))?;
         }
 
         let vote = *vote;
@@ -490,21 +473,8 @@ impl RaftLogStorage<Types> for Entries {
         let Some(id) = committed.map(from_log_id) else {
             return Ok(());
         };
-        let due = {
-            let mut inner = self.shared.inner.lock();
-            inner.committed = Some(id);
-            let saved = inner.committed_saved;
-            let due = self.shared.flushes.is_some()
-                || saved.is_none_or(|saved| saved.elapsed() >= COMMITTED_INTERVAL);
-            if due {
-                inner.committed_saved = Some(Instant::now());
-            }
-            due
-        };
-
-        if due {
-            self.save_commit_mark(id);
-        }
+        self.shared.inner.lock().committed = Some(id);
+        self.save_commit_mark(id);
         Ok(())
     }
 
@@ -517,29 +487,14 @@ impl RaftLogStorage<Types> for Entries {
         I: IntoIterator<Item = Entry> + Send,
         I::IntoIter: Send,
     {
-        let entries: Vec<Entry> = entries.into_iter().collect();
-        let changes_members = entries.iter().any(|entry| matches!(entry.payload, Payload::Membership(_)));
-        let written = self.write(entries).await?;
+        let Some(position) = self.write(entries.into_iter().collect()).await? else {
+            callback.io_completed(Ok(()));
+            return Ok(());
+        };
 
-        match (&self.shared.flushes, written) {
-            (Some(flushes), Some(position)) => {
-                // The task ends only with the last sender, so this cannot fail while we are here.
-                flushes
-                    .send((position, callback))
-                    .map_err(|_| self.fault("flush the log", "the flush task has stopped"))
-            }
-            (None, Some(position)) if changes_members => {
-                // Membership changes are flushed even without `sync`: removed members delete their replicas,
-                // and a group is never bootstrapped twice, so it could not recover from losing the change.
-                let flushed = self.shared.log.durable(position).await;
-                callback.io_completed(flushed.map_err(|error| self.fault("flush the log", error)));
-                Ok(())
-            }
-            _ => {
-                callback.io_completed(Ok(()));
-                Ok(())
-            }
-        }
+        // The task ends only with the last sender, so this cannot fail while we are here.
+        let queued = self.shared.flushes.send((position, callback));
+        queued.map_err(|_| self.fault("flush the log", "the flush task has stopped"))
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {

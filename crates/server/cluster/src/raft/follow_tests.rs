@@ -44,7 +44,7 @@ async fn start(dir: &TempDir, (log, state): (Arc<Log>, Arc<State>)) -> Group {
     let timing =
         Timing { heartbeat: LIMIT / 10, election: LIMIT..LIMIT * 2, commit_notice_delay: Duration::ZERO };
     let spool = dir.path().join("spool");
-    let options = Options { me: 2, group: 1, timing, sync: false, spool, joins: false };
+    let options = Options { me: 2, group: 1, timing, spool, joins: false };
     Group::start(options, log, state, Arc::new(SilentCarrier), Place::default()).await.unwrap()
 }
 

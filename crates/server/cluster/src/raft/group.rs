@@ -68,9 +68,6 @@ pub struct Options {
     pub me: MemberId,
     pub group: u64,
     pub timing: Timing,
-    /// If set, entries count only when they are durable. Otherwise they count when the kernel has them, and
-    /// the log's own policy decides when they are flushed. Changes of the members are durable in any case.
-    pub sync: bool,
     /// Directory for snapshots that are being sent or received. Groups may share it.
     pub spool: PathBuf,
     /// The group has voters already. If this member has deleted its replica before, it takes part in elections
@@ -130,7 +127,7 @@ impl Group {
             tokio::task::spawn_blocking(move || settle(&settled_log, &settled_marks, group, position));
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
 
-        let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
+        let entries = Entries::open(log, marks.clone(), group, fault.clone())?;
         let network = Network {
             carrier: carrier.clone(),
             me: options.me,
@@ -424,7 +421,7 @@ impl Group {
         &self.inner.leader_check
     }
 
-    /// Whether a quorum has lost entries that were committed here, in a power failure. This member must then delete its replica
+    /// Whether the leader lacks entries that were committed here. This member must then delete its replica
     /// with [`super::forget`], and fetch it again.
     pub fn has_diverged(&self) -> bool {
         self.leader_check().has_diverged()
@@ -470,10 +467,10 @@ fn config(options: &Options) -> Result<Config, Error> {
         enable_tick: false,
         enable_elect: !options.joins,
         enable_pre_vote: Some(true),
-        // A leader whose log lost its end in a power failure must not continue in the same term.
+        // A leader sends entries before it has flushed them, so after a power failure it must not continue in the same term.
         enable_leader_restore: Some(false),
-        // A follower's log can shrink: it loses its tail in a power failure, and everything if it leaves the
-        // shard and returns. The leader must then send those entries again.
+        // A follower's log can shrink: it loses everything if it resets its replica or leaves the
+        // shard, and in cluster version 5 its tail in a power failure. The leader must then send those entries again.
         allow_log_reversion: Some(true),
         ..Config::default()
     };

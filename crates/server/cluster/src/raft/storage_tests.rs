@@ -93,9 +93,7 @@ pub(super) fn open(dir: &TempDir) -> (Arc<Log>, Arc<State>) {
     (Arc::new(log), Arc::new(State::open(dir.path().join("state")).unwrap()))
 }
 
-struct Builder {
-    sync: bool,
-}
+struct Builder;
 
 impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
     async fn build(&self) -> Result<(TempDir, Entries, Applier), StorageError<Types>> {
@@ -103,7 +101,7 @@ impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
         let (log, state) = open(&dir);
         let fault = Fault::default();
         let marks = Marks::new(state, GROUP);
-        let entries = Entries::open(log, marks, GROUP, self.sync, fault.clone()).unwrap();
+        let entries = Entries::open(log, marks, GROUP, fault.clone()).unwrap();
         let spool = Spool::new(dir.path().join("spool"), GROUP);
         let applier = Applier::new(Box::new(Place::default()), GROUP, entries.clone(), fault, spool).unwrap();
         Ok((dir, entries, applier))
@@ -111,13 +109,8 @@ impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
 }
 
 #[tokio::test]
-async fn openrafts_suite_passes_without_sync() {
-    Suite::test_all(Builder { sync: false }).await.unwrap();
-}
-
-#[tokio::test]
-async fn openrafts_suite_passes_with_sync() {
-    Suite::test_all(Builder { sync: true }).await.unwrap();
+async fn openrafts_suite_passes() {
+    Suite::test_all(Builder).await.unwrap();
 }
 
 #[test]
@@ -128,7 +121,7 @@ fn the_commit_mark_is_saved_in_the_background_during_a_flush() {
         let dir = temporary_dir();
         let (log, state) = open(&dir);
         let marks = Marks::new(state.clone(), GROUP);
-        let mut entries = Entries::open(log, marks.clone(), GROUP, true, Fault::default()).unwrap();
+        let mut entries = Entries::open(log, marks.clone(), GROUP, Fault::default()).unwrap();
         let id = |index| EntryId { term: 1, index };
         entries.save_committed(Some(to_log_id(id(1)))).await.unwrap();
 
@@ -375,7 +368,7 @@ async fn a_full_disk_is_waited_for_and_a_broken_one_is_not() {
 
 #[tokio::test]
 async fn proposals_are_prefetched_without_their_bytes() {
-    let (_dir, mut log, _) = Builder { sync: false }.build().await.unwrap();
+    let (_dir, mut log, _) = Builder.build().await.unwrap();
     let proposal = |index: u64| {
         let bytes = Bytes::from(vec![index as u8; 1 << 20]);
         entry(EntryId { term: 1, index }, Payload::Normal(Proposal { kind: 1, bytes }.into()))

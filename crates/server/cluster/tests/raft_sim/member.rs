@@ -22,7 +22,6 @@ pub struct Member {
     dir: TempDir,
     net: Net,
     oracle: Oracle,
-    sync: bool,
     save_every: u64,
 }
 
@@ -41,12 +40,12 @@ pub fn timing() -> Timing {
 }
 
 impl Member {
-    pub fn new(me: MemberId, net: &Net, oracle: &Oracle, sync: bool, save_every: u64) -> Member {
+    pub fn new(me: MemberId, net: &Net, oracle: &Oracle, save_every: u64) -> Member {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
         let net = net.clone();
         let oracle = oracle.clone();
         let disk = Disk::default();
-        Member { me, disk, life: None, timing: timing(), dir, net, oracle, sync, save_every }
+        Member { me, disk, life: None, timing: timing(), dir, net, oracle, save_every }
     }
 
     fn open(&self) -> (Arc<Log>, Arc<State>) {
@@ -67,7 +66,6 @@ impl Member {
             me: self.me,
             group: GROUP,
             timing: self.timing.clone(),
-            sync: self.sync,
             spool: self.dir.path().join("spool"),
             joins: true,
         };

@@ -32,11 +32,10 @@ impl Story {
     pub async fn begin(seed: u64) -> Story {
         let chance = Chance::new(seed);
         let count = if chance.one_in(2) { 3 } else { 5 };
-        let sync = chance.one_in(3);
         let save_every = 5 + chance.below(40);
         let net = Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000)));
         let oracle = Oracle::default();
-        let members = (1..=count).map(|me| Member::new(me, &net, &oracle, sync, save_every)).collect();
+        let members = (1..=count).map(|me| Member::new(me, &net, &oracle, save_every)).collect();
         let mut story = Story { members, oracle, chance, net, proposed: 0 };
 
         for member in &mut story.members {

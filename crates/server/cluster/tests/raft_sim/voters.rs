@@ -16,7 +16,7 @@ use test_network::Net;
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {
     let net = Net::new(1, Duration::ZERO);
     let oracle = Oracle::default();
-    let mut members: Vec<Member> = (1..=3).map(|me| Member::new(me, &net, &oracle, true, 10)).collect();
+    let mut members: Vec<Member> = (1..=3).map(|me| Member::new(me, &net, &oracle, 10)).collect();
     for member in &mut members {
         // No leader is to change because the machine is busy.
         let heartbeat = Duration::from_millis(50);

@@ -43,8 +43,8 @@ async fn write(member: &Client, sender: engine::Client, host: u32) -> Duration {
     begun.elapsed()
 }
 
-async fn open(members: u64, sync: store::Sync) -> (Story, Vec<Client>) {
-    let mut cluster = scenes::cluster(members, sync, None);
+async fn open(members: u64) -> (Story, Vec<Client>) {
+    let mut cluster = scenes::cluster(members, None);
     cluster.checkpoint_interval = Duration::from_secs(3600);
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
@@ -98,7 +98,7 @@ async fn import(member: &Client, connects: ConnectionMode, round_trip: Duration)
 fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
     super::scene(async || {
         for size in [1, 3] {
-            let (story, members) = open(size, store::Sync::Interval(Duration::from_secs(1))).await;
+            let (story, members) = open(size).await;
             let member = &members[0];
             let writes = Arc::default();
             let mut fleet = start_fleet(&members, &writes);
@@ -137,7 +137,7 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
 #[test]
 fn waiting_clients_queue_behind_each_other_only_under_overload() {
     super::scene(async || {
-        let (story, members) = open(3, store::Sync::Always).await;
+        let (story, members) = open(3).await;
         for member in members.iter() {
             member.with_disk(|log, _| log.slow_down(TICK * 5));
         }
@@ -159,7 +159,7 @@ fn waiting_clients_queue_behind_each_other_only_under_overload() {
 #[test]
 fn a_shard_has_one_entry_for_each_window_however_many_members_receive_writes() {
     super::scene(async || {
-        let (story, members) = open(3, store::Sync::Interval(Duration::from_secs(1))).await;
+        let (story, members) = open(3).await;
         let mut counts = Vec::new();
         for receivers in [&members[..1], &members[..]] {
             let mut fleet = start_fleet(receivers, &Arc::default());

@@ -3,13 +3,12 @@
 use super::member::Member;
 use super::scenes::cluster;
 use super::{points, unkeyed};
-use store::Sync;
 use test_support::until_async;
 
 /// Starts three members together. Those in `with_data` were single servers, each with the task `tID`.
 async fn start_together(with_data: &[u64]) -> Vec<Member> {
-    let single = cluster(1, Sync::Always, None);
-    let cluster = cluster(3, Sync::Always, None);
+    let single = cluster(1, None);
+    let cluster = cluster(3, None);
     let mut members = Vec::from_iter((1..=3).map(|id| Member::new(id, &single)));
     for member in members.iter_mut().filter(|member| with_data.contains(&member.id)) {
         member.start().await.unwrap();

@@ -59,7 +59,7 @@ impl Cost {
 
 /// Members that checkpoint by their own schedule, after their leaders have moved to their places.
 pub async fn open(members: u64, tune: fn(&mut engine::Options)) -> (Story, Vec<Client>) {
-    let mut cluster = scenes::cluster(members, store::Sync::Interval(SECOND), None);
+    let mut cluster = scenes::cluster(members, None);
     cluster.checkpoint_interval = 3600 * SECOND;
     cluster.tune = tune;
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
@@ -140,18 +140,20 @@ fn checkpoints_follow_the_log_and_an_idle_cluster_writes_nothing() {
 }
 
 #[test]
-fn an_alert_takes_one_flush_on_each_member() {
+fn an_alert_adds_one_flush_on_each_member() {
     super::scene(async || {
         let (story, members) = open(3, whole_turns).await;
         define_pager(&story).await;
         let flapping = |host, second| {
             format!("m,host=h{host} v={} {second}", if host % 5 == 0 && second % 2 == 0 { 99 } else { 1 })
         };
+        let calm = |host, second| format!("m,host=h{host} v=1 {second}");
         fleet(&members, 0..2, flapping).await;
 
-        let cost = Cost::of(&members, fleet(&members, 2..7, flapping)).await;
-        until_delivered(&members[0], 7 * 20).await;
-        assert!(cost.log_flushes <= 5 * 70, "{cost:?}");
+        let cost = Cost::of(&members, fleet(&members, 2..8, flapping)).await;
+        until_delivered(&members[0], 8 * 20).await;
+        let of_points = Cost::of(&members, fleet(&members, 8..14, calm)).await;
+        assert!(cost.log_flushes <= of_points.log_flushes + 6 * 70, "{cost:?}, without alerts {of_points:?}");
         story.close().await;
     });
 }

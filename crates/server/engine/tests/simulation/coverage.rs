@@ -48,9 +48,7 @@ counted! {
     Fault {
         Kill,
         PowerFailure,
-        PowerFailureWithUnflushedWrites,
         Blackout,
-        ClusterBlackoutWithUnflushedWrites,
         PartialBlackout,
         OneWayCut,
         LinkCut,
@@ -132,8 +130,6 @@ counted! {
         HeldBeforeRecorded,
         /// An edit has given a queue to another member while a notification was in flight.
         RepeatAfterRename,
-        /// An acknowledged point was lost in a blackout with `sync = interval`. If it is written again, so is its event.
-        UnflushedPointLost,
         /// Pages wait as after downtime, because a member has dated an alert by a clock that was far behind.
         HeldAfterWrongClock,
     }

@@ -6,11 +6,10 @@
 //! * Each isolation can add one provisional copy of an event.
 //! * An alert gets one correction for each rejoin, and one for each of its deliveries that may have arrived late.
 
-use super::coverage::{Excuse, Path};
+use super::coverage::Path;
 use super::oracle::{EventKey, Verdict};
 use super::sink::Arrival;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::{Duration, Instant};
 
 /// A member that is cut off can act as the owner of a receiver for this long: it needs up to two seconds to miss its leader, and
@@ -46,8 +45,6 @@ pub struct Faults {
     crashes_while_pending: BTreeMap<String, BTreeSet<usize>>,
     pub isolations: usize,
     pub rejoins: usize,
-    /// The times whose writes a power failure may have lost.
-    pub unflushed: Vec<Range<Instant>>,
 }
 
 /// A moment at which a sender is observed.
@@ -128,21 +125,13 @@ impl Faults {
     pub fn check(&self, arrival: &Arrival, earlier: &[&Arrival], verdict: &mut Verdict) {
         let copies: Vec<_> =
             earlier.iter().filter(|other| other.idempotency_key == arrival.idempotency_key).collect();
-        let Some(first) = copies.first() else {
+        if copies.is_empty() {
             return self.check_corrections(arrival, earlier, verdict);
-        };
+        }
 
         let repeats = copies.iter().filter(|copy| copy.is_provisional() == arrival.is_provisional()).count();
         let allowed = self.repeats_allowed(arrival);
-        if repeats <= allowed {
-            return;
-        }
-
-        // A point that is lost and written again repeats its event.
-        let losses = self.unflushed.iter().filter(|lost| lost.start <= first.at && lost.end <= arrival.at);
-        if repeats <= allowed + losses.count() {
-            verdict.excuses.push(Excuse::UnflushedPointLost);
-        } else {
+        if repeats > allowed {
             verdict
                 .wrong
                 .push(format!("{:?} was repeated {repeats} times; faults explain {allowed}", arrival.key));

@@ -5,7 +5,6 @@ use super::scenes::{leader, open_with};
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use store::Sync;
 use test_engine::receivers::{CRITICAL, OK, TOPIC, handler};
 use test_support::{until, until_async};
 
@@ -13,8 +12,6 @@ use test_support::{until, until_async};
 const TAKEOVER_MAX: Duration = Duration::from_secs(15);
 
 const SLOW_FLUSH: Duration = Duration::from_secs(3);
-
-const POLICIES: [Sync; 2] = [Sync::Always, Sync::Interval(Duration::from_secs(1))];
 
 #[derive(Clone, Copy, PartialEq)]
 enum ControlRole {
@@ -30,8 +27,8 @@ struct Cast {
 }
 
 impl Cast {
-    async fn open(sync: Sync, isolated_after: Option<Duration>, role: ControlRole) -> Cast {
-        let scene = Scene::of(open_with(3, sync, isolated_after).await).await;
+    async fn open(isolated_after: Option<Duration>, role: ControlRole) -> Cast {
+        let scene = Scene::of(open_with(3, isolated_after).await).await;
         let sick = scene.owner(1, TOPIC).await;
         let healthy = sick % 3 + 1;
         scene.hand_over(None, if role == ControlRole::Leader { sick } else { healthy }).await;
@@ -90,19 +87,17 @@ impl Cast {
 }
 
 async fn hang_disk(role: ControlRole) {
-    for sync in POLICIES {
-        let cast = Cast::open(sync, Some(ISOLATED_AFTER), role).await;
-        for shard in 0..SHARDS {
-            cast.scene.hand_over(Some(shard), cast.sick).await;
-        }
-
-        cast.scene.client(cast.sick).set_disk_hung(true);
-        cast.expect_takeover("cannot write to its disk: flushes do not complete").await;
-        assert!(!cast.scene.on(cast.sick, async |engine| engine.unready()).await.is_empty());
-
-        cast.scene.client(cast.sick).set_disk_hung(false);
-        cast.expect_return().await;
+    let cast = Cast::open(Some(ISOLATED_AFTER), role).await;
+    for shard in 0..SHARDS {
+        cast.scene.hand_over(Some(shard), cast.sick).await;
     }
+
+    cast.scene.client(cast.sick).set_disk_hung(true);
+    cast.expect_takeover("cannot write to its disk: flushes do not complete").await;
+    assert!(!cast.scene.on(cast.sick, async |engine| engine.unready()).await.is_empty());
+
+    cast.scene.client(cast.sick).set_disk_hung(false);
+    cast.expect_return().await;
 }
 
 #[test]
@@ -118,7 +113,7 @@ fn others_notify_while_the_disk_of_the_control_leader_hangs() {
 #[test]
 fn others_notify_while_a_live_member_gets_no_control_log() {
     super::scene(async || {
-        let cast = Cast::open(Sync::Always, None, ControlRole::Follower).await;
+        let cast = Cast::open(None, ControlRole::Follower).await;
         // Only new streams are refused, so the open ones are broken first.
         cast.scene.story.cut_off(cast.sick);
         cast.scene.story.cluster.net.heal();
@@ -140,7 +135,7 @@ fn a_member_that_is_cut_off_stops_delivering_before_others_take_over() {
         for role in [ControlRole::Follower, ControlRole::Leader] {
             // The cut meets the probes and the quorum check in different phases.
             for phase in (0..1000).step_by(250).map(Duration::from_millis) {
-                let Cast { mut scene, sick, .. } = Cast::open(Sync::Always, None, role).await;
+                let Cast { mut scene, sick, .. } = Cast::open(None, role).await;
                 let is_delivering =
                     async || scene.on(sick, async |engine| engine.host.replicated.is_delivering()).await;
                 until_async("its deliveries", is_delivering).await;
@@ -162,7 +157,7 @@ fn a_member_that_is_cut_off_stops_delivering_before_others_take_over() {
 fn a_member_with_a_slow_disk_keeps_its_duties() {
     super::scene(async || {
         for role in [ControlRole::Follower, ControlRole::Leader] {
-            let mut cast = Cast::open(POLICIES[1], Some(ISOLATED_AFTER), role).await;
+            let mut cast = Cast::open(Some(ISOLATED_AFTER), role).await;
             for member in &cast.scene.story.members {
                 member.stop_forcing_checkpoints();
             }
@@ -191,7 +186,7 @@ fn a_member_with_a_slow_disk_keeps_its_duties() {
 #[test]
 fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
     super::scene(async || {
-        let Cast { mut scene, sick, healthy } = Cast::open(Sync::Always, None, ControlRole::Follower).await;
+        let Cast { mut scene, sick, healthy } = Cast::open(None, ControlRole::Follower).await;
         let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "1h"});
         scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
         scene.story.prepare().await.unwrap();
@@ -218,7 +213,7 @@ fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
 #[test]
 fn a_takeover_that_is_proposed_repeatedly_causes_one_correction() {
     super::scene(async || {
-        let Cast { mut scene, sick, healthy } = Cast::open(Sync::Always, None, ControlRole::Follower).await;
+        let Cast { mut scene, sick, healthy } = Cast::open(None, ControlRole::Follower).await;
         let options = json!({"url": scene.story.receivers.url("slow"), "timeout": "30s"});
         scene.story.define_handler(TOPIC, handler("slow", "post", options)).await.unwrap();
         scene.story.prepare().await.unwrap();

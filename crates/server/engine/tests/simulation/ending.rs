@@ -212,10 +212,8 @@ impl Story {
         }
 
         let rejoins = self.pager.as_ref().map(Pager::rejoins).unwrap_or_default();
-        let mut faults = self.cluster.senders.faults();
-        faults.unflushed.clone_from(&self.unflushed);
         let evidence = Evidence {
-            faults,
+            faults: self.cluster.senders.faults(),
             merged: rejoins.merged,
             undelivered: rejoins.undelivered,
             has_share: rejoins.has_share,
@@ -262,10 +260,7 @@ impl Story {
 
     /// See [`Evidence::late_since`].
     fn late_since(&self) -> BTreeMap<String, String> {
-        times_by_host(|writer| {
-            let scattered = self.log.first_isolated(writer).filter(|_| self.is_scattered);
-            if self.is_reordered { Some(0) } else { scattered }
-        })
+        times_by_host(|writer| self.log.first_isolated(writer).filter(|_| self.is_scattered))
     }
 
     /// Ends members that were removed from the cluster, as the server does.

@@ -4,7 +4,6 @@ use super::scenes::cluster;
 use super::stage::Scene;
 use super::story::Story;
 use std::time::Duration;
-use store::Sync;
 use test_engine::receivers::{CRITICAL, OK, alert_script};
 use test_support::chance::Chance;
 use tokio::time::sleep;
@@ -14,7 +13,7 @@ const TTL: Duration = Duration::from_secs(40);
 #[test]
 fn an_alert_does_not_expire_while_groups_are_evicted() {
     super::scene(async || {
-        let mut cluster = cluster(1, Sync::Always, None);
+        let mut cluster = cluster(1, None);
         cluster.checkpoint_interval = TTL;
         // Every process is above this limit, so each eviction leaves only the newest groups of a shard.
         cluster.tune = |options| {

@@ -29,9 +29,6 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
             }
-            Excuse::UnflushedPointLost => {
-                (GUARANTEES, "Power failure of a single server, or of most members of a cluster")
-            }
             Excuse::HeldAfterWrongClock => {
                 (GUARANTEES, "A member that starts with its clock that far behind")
             }
@@ -60,8 +57,7 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
             }
-            Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
-            Excuse::HeldAfterWrongClock => Fault::Blackout.times() + Fault::PartialBlackout.times() > 0,
+            Excuse::HeldAfterWrongClock => Fault::Blackout.times() > 0,
         }
     }
 }

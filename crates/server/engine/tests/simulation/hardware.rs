@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const DELAY_MAX: u64 = 40;
 
 /// Longest time for which a member does not run, in milliseconds.
-pub const STALL_MAX: u64 = 2_000;
+const STALL_MAX: u64 = 2_000;
 
 /// Longest time for which flushes hang, in milliseconds. A member loses its duties after 7 seconds.
 const HANG_MAX: u64 = 14_000;

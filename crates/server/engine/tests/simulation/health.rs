@@ -12,7 +12,6 @@ use futures::future::join_all;
 use model::Level;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
-use store::Sync;
 use test_engine::receivers::TOPIC;
 use test_support::until_async;
 
@@ -107,7 +106,7 @@ impl Story {
 }
 
 async fn open() -> (Story, Vec<Client>) {
-    let mut story = open_with(3, Sync::Always, Some(ISOLATED_AFTER)).await;
+    let mut story = open_with(3, Some(ISOLATED_AFTER)).await;
     story.define_tasks().await.unwrap();
     story.define_probes().await.unwrap();
     story.prepare().await.unwrap();
@@ -215,7 +214,7 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
 fn a_new_cluster_is_ready_once_its_expected_members_vote_in_every_group() {
     super::scene(async || {
         for blocked_group in [0, u64::from(SHARDS)] {
-            let story = open_with(3, Sync::Always, None).await;
+            let story = open_with(3, None).await;
             story.cluster.net.block_groups(blocked_group..=blocked_group, [3]);
             let clients = story.clients.lock().clone();
 
@@ -306,7 +305,7 @@ fn full_disks_are_reported_and_writes_fail_with_the_reason() {
 /// Writes all points, then replaces members so quickly that the new ones join the control group but get no shard. Returns
 /// the third member.
 async fn lose_shards(replaced: usize) -> (Story, Client) {
-    let mut story = open_with(3, Sync::Always, None).await;
+    let mut story = open_with(3, None).await;
     story.define_tasks().await.unwrap();
     story.define_probes().await.unwrap();
     story.write_all();

@@ -603,7 +603,7 @@ fn an_isolated_member_ignores_a_resent_batch_of_several_series_but_not_a_series_
 fn a_member_that_has_missed_a_merge_does_not_notify_of_its_backfill() {
     super::scene(async || {
         // Without checkpoints, the copy of an isolated member runs the backfilled points again.
-        let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(ISOLATED_AFTER * 5));
+        let mut cluster = super::scenes::cluster(3, Some(ISOLATED_AFTER * 5));
         cluster.checkpoint_interval = LIMIT * 10;
         let mut scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap()).await;
         scene.story.isolate(3).await;
@@ -735,7 +735,7 @@ fn a_late_delivery_is_corrected_after_a_long_timeout() {
 #[test]
 fn a_cluster_with_round_trips_of_300_ms_forms_alerts_and_rejoins() {
     super::scene(async || {
-        let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(Duration::from_secs(10)));
+        let mut cluster = super::scenes::cluster(3, Some(Duration::from_secs(10)));
         cluster.checkpoint_interval = Duration::from_secs(10);
         cluster.net.set_latency(Duration::from_millis(150));
 

@@ -36,7 +36,8 @@ const OVERDUE_AFTER: i64 = 600_000_000_000;
 pub struct Cluster {
     pub net: Net,
     pub cards: Cards,
-    pub sync: store::Sync,
+    /// The newest cluster version that the members advertise in gossip, and thus reach.
+    pub version: u32,
     /// Duration of a log flush on a healthy disk.
     pub flush_time: Duration,
     /// Members that bootstrap the cluster together. Later ones join it. A single one is standalone.
@@ -286,6 +287,14 @@ impl Member {
             let (log, state) = engine.disk();
             state.simulated().power_off();
             log.power_off();
+
+            if let Some(isolated) = engine.isolated_engine() {
+                // Nothing has tracked the flushes of this state, so it keeps all that it has by now.
+                let (log, state) = isolated.disk();
+                state.simulated().expect_power_failure();
+                state.simulated().power_off();
+                log.power_off();
+            }
         }
 
         // Its threads wait for the disk, and must end.
@@ -357,8 +366,7 @@ impl Member {
 
     fn options(&self) -> Options {
         let uuid = uuid::Uuid::from_u64_pair(0, self.id).to_string();
-        let sync = self.cluster.sync;
-        let mut options = options_in(self.dir.path(), sync);
+        let mut options = options_in(self.dir.path());
         options.clock.set_offset(self.clock_offset);
         options.server.server_id.clone_from(&uuid);
         options.server.hostname = name(self.id);
@@ -370,7 +378,7 @@ impl Member {
             after: Some(after),
             log_bytes_max: 1 << 30,
             options: Arc::new(move |data_dir| {
-                let mut options = options_in(data_dir.path(), sync);
+                let mut options = options_in(data_dir.path());
                 tune(&mut options);
                 Ok(options)
             }),
@@ -390,7 +398,7 @@ impl Member {
             rpc: address.clone(),
             api: address.clone(),
             uuid,
-            version: catalog::version::advertise("test"),
+            version: format!("test+cluster.{}", self.cluster.version),
             started: shard::clock::wall() / 1_000_000,
         };
 
@@ -420,12 +428,11 @@ impl Member {
     }
 }
 
-fn options_in(dir: &Path, sync: store::Sync) -> Options {
+fn options_in(dir: &Path) -> Options {
     let mut options = Options::new(dir);
     options.shards = SHARDS;
     options.workers = 1;
     options.events_per_turn = 3;
-    options.sync = sync;
     options.log_segment_bytes = 128 << 10;
     options.past_log_bytes_max = 512 << 10;
     options.write_timeout = Duration::from_secs(5);

@@ -11,8 +11,8 @@
 //! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
 //! * Links are slow, or fail in one direction or both. Receivers respond with errors, or one member cannot reach them.
 //! * Disks are slow or full, flushes hang, some reads fail, and a checkpoint file is damaged.
-//! * One member, several or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
-//!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
+//! * One member, several or all lose power, and with it what was not flushed from the log and from RocksDB. No acknowledged point
+//!   may be missing.
 //! * Operators edit tasks, handlers and a routing tree with inhibition and time intervals. They silence and acknowledge alerts.
 //! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
 //!   writers also send to isolated members at random; points then lose their order, which shifts later windows and events.
@@ -31,8 +31,8 @@
 //!   accepts a write. A disk is replaced as soon as `can-stop` allows it.
 //! * **Liveness:** within 30 seconds after the last fault, every member accepts writes and none is isolated.
 //!
-//! Not simulated: torn or reordered disk writes; a second power failure while a member is still catching up from the first,
-//! with `sync = interval`; batch tasks, agents and `kapacitorLoopback`; gossip and TLS, which [`network`] replaces.
+//! Not simulated: torn or reordered disk writes; batch tasks, agents and `kapacitorLoopback`;
+//! gossip and TLS, which [`network`] replaces.
 //!
 //! # Planted faults
 //!
@@ -255,7 +255,7 @@ fn a_seed_has_the_same_trace_in_every_run() {
 fn light_load() {
     let test = Test::new(|_, _| {
         simulate(async {
-            let mut cluster = scenes::cluster(3, store::Sync::Interval(Duration::from_secs(1)), None);
+            let mut cluster = scenes::cluster(3, None);
             cluster.checkpoint_interval = Duration::from_secs(10);
             let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
             story.define_tasks().await.unwrap();

@@ -120,8 +120,6 @@ impl Pager {
         let stopped = async {
             std::mem::take(&mut self.actors).join_all().await;
             for host in 0..HOSTS {
-                // A power failure may have lost the last write.
-                self.team.report(host).await;
                 self.team.release(host).await;
             }
             if self.team.judge.lock().is_muted {

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-use store::Sync;
 use test_engine::receivers::OK;
 use test_support::chance::Chance;
 use test_support::http::{Response, Server};
@@ -44,7 +43,7 @@ impl Posts {
             if served.is_stalled.load(Relaxed) { Response::never() } else { Response::status(200) }
         });
 
-        let mut cluster = cluster(3, Sync::Always, None);
+        let mut cluster = cluster(3, None);
         cluster.checkpoint_interval = Duration::from_secs(3600);
         let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
         let source = "stream|from().measurement('posted').groupBy('host')";

@@ -1,25 +1,25 @@
-//! Power failures. With `sync = interval` the disk of a member then lacks points that were confirmed. The others have
-//! them, so nothing is lost if they stay until the member has caught up. If there are no others, or several fail at the same
-//! moment, the writers write everything again. What is still there must not count twice.
+//! Power failures. The disk of a member then lacks what it had not flushed, which must include no acknowledged point.
 
 use super::coverage::Fault;
-use super::hardware::STALL_MAX;
-use super::health::can_stop;
-use super::member::{SHARDS, name};
+use super::ending::rows;
+use super::member::SHARDS;
+use super::points::VISITORS;
+use super::scenes::open_with;
+use super::stage::{ISOLATED_AFTER, Scene};
 use super::story::Story;
+use super::writers::{write, write_lines};
 use cluster::MemberId;
+use engine::Engine;
 use engine::status::{GroupView, Role};
 use std::time::{Duration, Instant};
-use test_support::LIMIT;
+use test_engine::receivers::{CRITICAL, TOPIC, point};
+use test_support::{LIMIT, until_async};
 
 /// Longest time from the return of the power to the next failure that belongs to it, in milliseconds.
 const FLICKER_MAX: u64 = 60;
 
 /// Longest time for which flushes are held back before a power failure, in milliseconds.
 const UNFLUSHED_MAX: u64 = 400;
-
-/// Time after which a member of a healthy cluster no longer holds a write.
-const WRITE_TIME_MAX: Duration = Duration::from_secs(3);
 
 impl Story {
     /// Crashes a single server, and restarts it.
@@ -51,7 +51,7 @@ impl Story {
         let all: Vec<MemberId> = self.members.iter().map(|member| member.id).collect();
         loop {
             self.cut_power(&all).await;
-            self.restore_power().await?;
+            self.restart_all().await?;
             if !self.chance.one_in(3) {
                 return Ok(());
             }
@@ -59,18 +59,13 @@ impl Story {
         }
     }
 
-    /// Switches several members off and on again, while the others keep running with what those have lost.
+    /// Switches several members off and on again, while the others keep running.
     pub async fn black_out_some(&mut self) -> Result<(), String> {
-        self.recover().await?;
         let mut victims: Vec<MemberId> = self.members.iter().map(|member| member.id).collect();
         let mut survivors = Vec::new();
         while victims.len() > 2 && (survivors.is_empty() || self.chance.one_in(2)) {
             survivors.push(victims.remove(self.chance.below(victims.len() as u64) as usize));
         }
-
-        // A write that a survivor still held would overtake the lost ones when those are repeated.
-        self.writers.shutdown().await;
-        tokio::time::sleep(WRITE_TIME_MAX).await;
 
         Fault::PartialBlackout.count();
         self.delay_flushes(&victims);
@@ -83,91 +78,29 @@ impl Story {
                 self.cut_off(survivor);
             }
         }
-        self.restore_power().await
+        self.restart_all().await
     }
 
-    /// Keeps what these members log from now on off their disks, for a power failure that follows.
-    pub fn delay_flushes(&self, ids: &[MemberId]) {
+    /// Slows the flushes of these members, so that a power failure that follows finds unflushed entries.
+    fn delay_flushes(&self, ids: &[MemberId]) {
+        let delay = Duration::from_millis(2 * UNFLUSHED_MAX);
         for client in self.clients.lock().iter().filter(|client| ids.contains(&client.id)) {
-            client.with_disk(|log, _| log.slow_down(Duration::from_millis(2 * UNFLUSHED_MAX)));
+            client.with_disk(|log, _| log.slow_down(delay));
+            if let Some(isolated) = client.peek(Engine::isolated_engine).flatten() {
+                isolated.disk().0.slow_down(delay);
+            }
         }
     }
 
     /// Switches members off at the same moment.
     pub async fn cut_power(&mut self, ids: &[MemberId]) {
-        let clients = self.clients.lock().clone();
-        for client in clients.iter().filter(|_| self.cluster.sync != store::Sync::Always) {
-            self.is_reordered |= client.is_isolated().await;
-        }
-
         Fault::Blackout.count();
         self.log.note(format!("the members {ids:?} lose their power"));
         let victims = self.members.iter_mut().filter(|member| ids.contains(&member.id));
         let ended: Vec<_> = victims.filter_map(|member| Some((member.switch_off(true)?, member))).collect();
-        if let store::Sync::Interval(interval) = self.cluster.sync {
-            if !self.cluster.is_standalone() {
-                Fault::ClusterBlackoutWithUnflushedWrites.count();
-            }
-            // A member does not flush while it stalls or its disk hangs.
-            let unflushed = interval + Duration::from_millis(STALL_MAX);
-            let now = Instant::now();
-            let hang = self.hangs.iter().find(|hang| hang.end + unflushed > now);
-            let flushed_until = hang.map_or(now, |hang| hang.start) - unflushed;
-            self.unkeyed.note_blackout(now - flushed_until);
-            self.unflushed.push(flushed_until..now);
-        }
-
         for (engine, member) in ended {
             member.close(engine).await;
         }
-    }
-
-    async fn restore_power(&mut self) -> Result<(), String> {
-        if self.cluster.sync != store::Sync::Always {
-            self.writers.shutdown().await;
-            self.write_all();
-        }
-        self.restart_all().await
-    }
-
-    /// Ends all faults, and waits for the replicas to catch up.
-    async fn recover(&mut self) -> Result<(), String> {
-        self.renew_hardware();
-        self.restart_all().await?;
-        if !self.catch_up().await {
-            return Err("the replicas do not catch up although all members run".to_owned());
-        }
-        Ok(())
-    }
-
-    /// Switches a member off, and on again when the others have new leaders.
-    pub async fn fail_power(&mut self) -> Result<(), String> {
-        self.recover().await?;
-
-        let at = self.chance.below(self.members.len() as u64) as usize;
-        let id = self.members[at].id;
-
-        // The control group may be changing its voters, and then needs a majority of the old ones, too.
-        if !can_stop(&self.members[at].client().ok_or("it does not run")?, id).await {
-            return Ok(());
-        }
-
-        Fault::PowerFailureWithUnflushedWrites.count();
-        self.log.note(format!("{} loses its power, and what was not flushed", name(id)));
-        self.members[at].kill(true).await;
-        self.list_clients();
-
-        if !self.catch_up().await {
-            return Err(format!("the others do not continue without {}", name(id)));
-        }
-
-        self.log.note(format!("{} starts again", name(id)));
-        self.members[at].start().await?;
-        self.list_clients();
-        if !self.catch_up().await {
-            return Err(format!("{} does not catch up after its power failure", name(id)));
-        }
-        Ok(())
     }
 
     /// Waits until every shard has a leader, and all running replicas have what any of them has now.
@@ -225,4 +158,56 @@ impl Story {
         groups.retain(|(_, group)| group.role != Role::None);
         groups
     }
+}
+
+#[test]
+fn a_write_survives_a_power_failure_right_after_its_response() {
+    super::scene(async || {
+        for (members, is_isolated) in [(1, false), (3, false), (3, true)] {
+            let mut story = open_with(members, is_isolated.then_some(ISOLATED_AFTER)).await;
+            story.define_tasks().await.unwrap();
+            if is_isolated {
+                story.prepare().await.unwrap();
+                story.isolate(1).await;
+            }
+
+            let all = Vec::from_iter(1..=members);
+            story.delay_flushes(&all);
+            let client = story.members[0].client().expect("it runs");
+            until_async("a write", async || write(&client, 0, 0).await.ok()).await;
+            story.cut_power(&all).await;
+
+            story.cluster.net.heal();
+            story.restart_all().await.unwrap();
+            let client = story.members[0].client().expect("it runs");
+            until_async("the acknowledged points", async || {
+                (rows(&client).await.ok()?["visits"].len() == VISITORS as usize).then_some(())
+            })
+            .await;
+            story.close().await;
+        }
+    });
+}
+
+/// A single server runs an entry while it is being flushed. After a power failure, new entries would reuse its index.
+#[test]
+fn a_single_server_publishes_no_event_before_its_entry_is_flushed() {
+    super::scene(async || {
+        let scene = Scene::open_with(1, None).await;
+        let client = scene.client(1);
+        let events =
+            || client.peek(|engine| engine.catalog().topic(TOPIC).map_or(0, |topic| topic.collected()));
+        client.with_disk(|log, _| log.flushes().set_hung(true));
+
+        let critical = write_lines(&client, "critical".to_owned(), point("m", "h0", CRITICAL, 1));
+        let (written, ()) = tokio::join!(critical, async {
+            tokio::time::sleep(Duration::from_millis(UNFLUSHED_MAX)).await;
+            assert_eq!(events(), Some(0));
+            client.with_disk(|log, _| log.flushes().set_hung(false));
+        });
+        written.unwrap();
+        scene.wait_for(&["h0"], CRITICAL).await;
+        assert_eq!(events(), Some(1));
+        scene.story.close().await;
+    });
 }

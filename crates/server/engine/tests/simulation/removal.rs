@@ -7,7 +7,6 @@ use super::story::Story;
 use catalog::{Command, MemberStatus};
 use engine::Options;
 use std::time::Duration;
-use store::Sync;
 use test_engine::receivers::{CRITICAL, silence};
 use test_support::chance::Chance;
 use test_support::{until, until_async};
@@ -42,7 +41,7 @@ async fn open(cluster: Cluster, leader: u64) -> Scene {
 }
 
 fn workers(count: u64) -> Cluster {
-    cluster(count, Sync::Always, None)
+    cluster(count, None)
 }
 
 /// The workers 1 and 3, and a witness. It holds replicas only if each shard has more than two.

@@ -14,7 +14,6 @@ use engine::Engine;
 use engine::status::{ClusterStatus, Role};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use store::Sync;
 use test_cluster::net::Net;
 use test_engine::receivers::silence;
 use test_support::chance::Chance;
@@ -28,23 +27,23 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time of a flush that does not end before the power fails.
 const FLUSH_TIME: Duration = Duration::from_secs(5);
 
-async fn open(initial_members: u64, sync: Sync) -> Story {
-    open_with(initial_members, sync, None).await
+async fn open(initial_members: u64) -> Story {
+    open_with(initial_members, None).await
 }
 
-pub async fn open_with(initial_members: u64, sync: Sync, isolate_after: Option<Duration>) -> Story {
-    Story::open(cluster(initial_members, sync, isolate_after), Chance::new(initial_members), Chance::new(0))
+pub async fn open_with(initial_members: u64, isolate_after: Option<Duration>) -> Story {
+    Story::open(cluster(initial_members, isolate_after), Chance::new(initial_members), Chance::new(0))
         .await
         .unwrap()
 }
 
-pub fn cluster(initial_members: u64, sync: Sync, isolate_after: Option<Duration>) -> Cluster {
+pub fn cluster(initial_members: u64, isolate_after: Option<Duration>) -> Cluster {
     Cluster {
         net: Net::new(initial_members, Duration::ZERO),
         cards: Cards::default(),
         tune: |_| {},
         senders: Default::default(),
-        sync,
+        version: catalog::version::SUPPORTED,
         flush_time: Duration::ZERO,
         initial_members,
         replication: 3,
@@ -61,19 +60,19 @@ pub async fn end(mut story: Story) {
     assert!(wrong.is_empty(), "{timeline}\nWhat is wrong:\n{}", wrong.join("\n"));
 }
 
-/// The catalog is flushed immediately. The logs of the shards are not, and lose the starts of the tasks.
+/// The catalog is flushed before a definition's response, but a single server does not wait for the start in the shard's log.
 #[test]
 fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
     super::scene(async || {
-        for initial_members in [1, 3] {
-            let mut story = open(initial_members, Sync::Interval(Duration::from_secs(60))).await;
-            if initial_members > 1 {
-                assert!(story.catch_up().await);
-            }
-            story.define_tasks().await.unwrap();
-            story.black_out().await.unwrap();
-            end(story).await;
-        }
+        let mut story = open(1).await;
+        let client = story.members[0].client().expect("it runs");
+        client.with_disk(|log, _| log.slow_down(FLUSH_TIME));
+        story.define_tasks().await.unwrap();
+        client.with_disk(|log, _| assert!(log.stats().pending_bytes > 0));
+
+        story.black_out().await.unwrap();
+        story.write_all();
+        end(story).await;
     });
 }
 
@@ -81,7 +80,7 @@ fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
 #[test]
 fn a_single_server_applies_no_change_before_it_is_durable() {
     super::scene(async || {
-        let story = open(1, Sync::Always).await;
+        let story = open(1).await;
         let client = story.members[0].client().unwrap();
         let is_applied =
             async || client.ask(async |engine| engine.catalog().silences().get("s").is_some()).await;
@@ -163,7 +162,7 @@ pub async fn propose(story: &Story, from: &Client, leader: &Client, command: Com
 #[test]
 fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     super::scene(async || {
-        let mut story = open(3, Sync::Always).await;
+        let mut story = open(3).await;
         story.define_tasks().await.unwrap();
         story.join().await.unwrap();
         let Parts { shard, leader, voter, follower, next } = cast(&story).await;
@@ -217,7 +216,7 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
 #[test]
 fn a_leader_that_has_missed_its_removal_loses_its_shard() {
     super::scene(async || {
-        let mut story = open(3, Sync::Always).await;
+        let mut story = open(3).await;
         story.define_tasks().await.unwrap();
         story.join().await.unwrap();
 
@@ -238,7 +237,7 @@ fn a_leader_that_has_missed_its_removal_loses_its_shard() {
 #[test]
 fn members_wait_for_a_bootstrapping_member_that_has_crashed() {
     super::scene(async || {
-        let mut story = open(3, Sync::Interval(Duration::from_secs(60))).await;
+        let mut story = open(3).await;
         let clients = story.clients.lock().clone();
         let bootstrapped = until_async("the bootstrap", async || cluster_id(&clients[0]).await).await;
         story.members[0].kill(false).await;
@@ -279,11 +278,22 @@ pub async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> 
     None
 }
 
+pub async fn lead_all_shards(client: &Client) {
+    for shard in 0..SHARDS {
+        until_async("the transfer of leadership", async || {
+            let to = name(client.id);
+            client.ask(move |engine| async move { engine.hand_over(Some(shard), Some(to)).await }).await;
+            leader(std::slice::from_ref(client), Some(shard as usize)).await
+        })
+        .await;
+    }
+}
+
 /// A member with points from an isolation is restarted, and is cut off again before it can backfill them.
 #[test]
 fn new_points_do_not_overtake_those_that_a_member_accepted_in_isolation() {
     super::scene(async || {
-        let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
+        let mut story = open_with(3, Some(Duration::from_millis(300))).await;
         story.define_tasks().await.unwrap();
         story.prepare().await.unwrap();
         let net = story.cluster.net.clone();
@@ -341,28 +351,27 @@ fn new_points_do_not_overtake_those_that_a_member_accepted_in_isolation() {
     });
 }
 
-/// All lose their power. One member kept points that the others have lost, and is isolated when they are written again.
+/// One member has logged a write that never reached the others, and is isolated when that is written again.
 #[test]
 fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
     super::scene(async || {
-        // The first writes must all go through Raft, so no member may become isolated before the power fails, however busy
-        // the machine is. Points that it took in isolation would be backfilled ahead of the earlier, lost ones.
-        let mut story = open_with(3, Sync::Interval(LIMIT), Some(LIMIT)).await;
+        // The first write must go through Raft, so no member may become isolated yet.
+        let mut story = open_with(3, Some(LIMIT)).await;
         story.define_tasks().await.unwrap();
-        assert!(story.catch_up().await);
+        story.prepare().await.unwrap();
         let clients = story.clients.lock().clone();
         let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
-        // Nothing that is written now gets to their disks.
-        for other in others.iter() {
-            other.with_disk(|log, _| log.slow_down(FLUSH_TIME));
+        lead_all_shards(member).await;
+        tokio::time::sleep(WATCH_TIME).await;
+
+        let logged = || member.peek(|engine| engine.disk().0.stats().records);
+        let before = logged();
+        for other in &mut story.members[1..] {
+            other.kill(false).await;
         }
-        for number in 0..20 {
-            until_async("a write", async || write(member, 0, number).await.ok()).await;
-        }
-        let ended: Vec<_> = story.members.iter_mut().map(|member| member.switch_off(member.id > 1)).collect();
-        for (member, engine) in story.members.iter().zip(ended) {
-            member.close(engine.expect("it ran")).await;
-        }
+        assert!(tokio::time::timeout(WATCH_TIME, write(member, 0, 0)).await.is_err());
+        assert!(logged() > before, "the write has not reached the log");
+        story.members[0].kill(false).await;
 
         for member in story.members.iter_mut() {
             member.set_isolate_after(Duration::from_millis(300));
@@ -398,7 +407,7 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
 #[test]
 fn a_retried_write_is_not_acknowledged_before_its_original_is_flushed() {
     super::scene(async || {
-        let mut story = open(1, Sync::Always).await;
+        let mut story = open(1).await;
         story.define_tasks().await.unwrap();
         let client = story.members[0].client().expect("it runs");
         client.with_disk(|log, _| log.slow_down(FLUSH_TIME));
@@ -419,7 +428,7 @@ fn a_retried_write_is_not_acknowledged_before_its_original_is_flushed() {
 #[test]
 fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
     super::scene(async || {
-        let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
+        let mut story = open_with(3, Some(Duration::from_millis(300))).await;
         story.prepare().await.unwrap();
         story.define_tasks().await.unwrap();
         for id in 1..=3 {
@@ -444,7 +453,7 @@ fn a_new_member_that_lacks_its_own_admission_is_not_isolated() {
 
     super::scene(async || {
         let after = Duration::from_millis(300);
-        let mut story = open_with(3, Sync::Always, Some(after)).await;
+        let mut story = open_with(3, Some(after)).await;
 
         let fill = |engine: Arc<Engine>| async move {
             let puts = (0..CONTROL_ENTRIES).map(|_| engine.put_silence(silence("h"), None));
@@ -472,7 +481,7 @@ fn a_new_member_that_lacks_its_own_admission_is_not_isolated() {
 #[test]
 fn a_member_joins_although_the_first_one_that_it_sees_cannot_admit_it() {
     super::scene(async || {
-        let mut story = open(3, Sync::Always).await;
+        let mut story = open(3).await;
         story.define_tasks().await.unwrap();
         assert!(story.catch_up().await);
         // Gossip reaches it through the others, but requests do not.

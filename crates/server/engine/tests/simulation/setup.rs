@@ -35,13 +35,14 @@ impl Story {
         F: Future<Output = Result<(), TaskError>> + Send + 'static,
     {
         let client = self.members[0].client().ok_or("the first member does not run")?;
+        let version = self.cluster.version;
         let attempt = || {
             client.ask(|engine| {
                 let changed = change(engine.clone());
                 async move {
                     engine.ready().await.map_err(|error| error.to_string())?;
                     engine.linearizable().await.map_err(|error| error.to_string())?;
-                    if engine.catalog().version() != catalog::version::SUPPORTED {
+                    if engine.catalog().version() != version {
                         return Err("the cluster version is not raised".to_owned());
                     }
                     changed.await.map_err(|error| error.to_string())
@@ -106,6 +107,7 @@ impl Story {
             return Err("the shards do not come to their places".to_owned());
         }
 
+        let version = self.cluster.version;
         let clients = self.clients.lock().clone();
         for client in &clients {
             let is_current = || async {
@@ -114,9 +116,8 @@ impl Story {
                     let tasks: Vec<String> =
                         engine.catalog().tasks().map(|task| task.id.to_string()).collect();
                     let is_running = tasks.iter().all(|id| engine.running_task(id).is_some());
-                    let is_current = is_running
-                        && engine.catalog().version() == catalog::version::SUPPORTED
-                        && !engine.is_isolated();
+                    let is_current =
+                        is_running && engine.catalog().version() == version && !engine.is_isolated();
                     is_current.then_some(()).ok_or_else(|| "it is isolated or behind".to_owned())
                 });
                 request.await.ok_or("it has ended")?

@@ -6,7 +6,6 @@ use super::story::Story;
 use super::writers::write_lines;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-use store::Sync;
 use test_engine::receivers::{TOPIC, alert_script, group_id, point};
 use test_support::until_async;
 
@@ -28,7 +27,7 @@ impl Scene {
     }
 
     pub async fn open_with(members: u64, isolated_after: Option<Duration>) -> Scene {
-        Scene::of(open_with(members, Sync::Always, isolated_after).await).await
+        Scene::of(open_with(members, isolated_after).await).await
     }
 
     pub async fn of(mut story: Story) -> Scene {

@@ -52,10 +52,6 @@ pub struct Story {
     skews: BTreeSet<Duration>,
     /// Writers choose a member at random even if members can be isolated. Otherwise each then has a fixed member.
     pub is_scattered: bool,
-    /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
-    pub is_reordered: bool,
-    /// The times whose writes a power failure may have lost.
-    pub unflushed: Vec<Range<Instant>>,
     /// The times in which a disk has hung, or will.
     pub hangs: Vec<Range<Instant>>,
 }
@@ -71,11 +67,7 @@ impl Story {
             cards: Cards::default(),
             tune: |_| {},
             senders: Default::default(),
-            sync: if chance.one_in(2) {
-                store::Sync::Always
-            } else {
-                store::Sync::Interval(Duration::from_secs(1))
-            },
+            version: catalog::version::SUPPORTED,
             flush_time: Duration::from_millis([0, 1, 20][hardware.below(3) as usize]),
             initial_members: if seed % 4 == 3 { 1 } else { 3 },
             replication: 3,
@@ -93,8 +85,8 @@ impl Story {
     pub async fn open(cluster: Cluster, chance: Chance, hardware: Chance) -> Result<Story, String> {
         let log = Log::new();
         log.note(format!(
-            "{} members begin with {:?}, checkpoints every {:?}, shards move after {:?}",
-            cluster.initial_members, cluster.sync, cluster.checkpoint_interval, cluster.replace_after
+            "{} members begin with checkpoints every {:?}, shards move after {:?}",
+            cluster.initial_members, cluster.checkpoint_interval, cluster.replace_after
         ));
 
         let mut story = Story {
@@ -113,8 +105,6 @@ impl Story {
             skews: BTreeSet::new(),
             pager: None,
             is_scattered: false,
-            is_reordered: false,
-            unflushed: Vec::new(),
             hangs: Vec::new(),
         };
 
@@ -194,8 +184,7 @@ impl Story {
     async fn happen(&mut self) -> Result<(), String> {
         match self.chance.below(29) {
             0 | 1 => self.kill(false).await,
-            2 | 3 if self.cluster.sync == store::Sync::Always => self.kill(true).await,
-            2 => return self.fail_power().await,
+            2 => self.kill(true).await,
             3 => return self.black_out_some().await,
             4 => return self.black_out().await,
             5..=8 => return self.restart().await,

@@ -4,7 +4,6 @@ use super::scenes::cluster;
 use super::stage::Scene;
 use super::story::Story;
 use std::time::Duration;
-use store::Sync;
 use test_engine::receivers::{OK, WARNING};
 use test_support::chance::Chance;
 use test_support::until_async;
@@ -16,7 +15,7 @@ const LOST_MAX: Duration = Duration::from_secs(600);
 #[test]
 fn a_peak_from_ten_minutes_before_a_crash_is_still_known() {
     super::scene(async || {
-        let mut cluster = cluster(1, Sync::Always, None);
+        let mut cluster = cluster(1, None);
         cluster.checkpoint_interval = Duration::from_secs(1);
         let mut scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
         // The peak does not fire, so the history does not have it.

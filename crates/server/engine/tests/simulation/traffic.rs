@@ -50,7 +50,7 @@ async fn write_for_a_while(story: &Story) {
 }
 
 async fn measure(members: u64) {
-    let mut cluster = scenes::cluster(members, store::Sync::Interval(Duration::from_secs(1)), None);
+    let mut cluster = scenes::cluster(members, None);
     cluster.checkpoint_interval = Duration::from_secs(3600);
     cluster.tune = tune;
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();

@@ -1,7 +1,7 @@
 //! Writers without idempotency keys, like Telegraf. A write that fails may have
 //! been accepted, so the check is acknowledged ≤ counted ≤ attempted, for each series.
 
-use super::coverage::{Excuse, Path};
+use super::coverage::Path;
 use super::member::Client;
 use super::oracle::{self, Verdict};
 use super::scenes::{cluster, leader};
@@ -40,16 +40,14 @@ const RUNS_PER_SECOND_GROUP: u64 = 4;
 #[derive(Default)]
 struct Series {
     attempted: usize,
-    acknowledged: Vec<Instant>,
-    /// Writes that were acknowledged after this time may have been lost in a blackout.
-    flushed_until: Option<Instant>,
+    acknowledged: usize,
 }
 
 #[derive(Default)]
 struct Ledger {
     /// By host.
     series: BTreeMap<String, Series>,
-    /// The hosts of each writer, often in different shards. It gets new ones after a failure or a blackout, so that doubtful writes
+    /// The hosts of each writer, often in different shards. It gets new ones after a failure, so that doubtful writes
     /// cannot hide a later loss or duplicate.
     hosts: BTreeMap<u64, [String; 2]>,
 }
@@ -66,21 +64,18 @@ impl Ledger {
 
     fn acknowledge(&mut self, hosts: [String; 2]) {
         for host in hosts {
-            self.series.entry(host).or_default().acknowledged.push(Instant::now());
+            self.series.entry(host).or_default().acknowledged += 1;
         }
     }
 
     fn compare(&self, counts: &BTreeMap<String, usize>, verdict: &mut Verdict) {
-        for (host, Series { attempted, acknowledged, flushed_until }) in &self.series {
-            let durable =
-                acknowledged.iter().filter(|at| flushed_until.is_none_or(|until| **at < until)).count();
+        for (host, &Series { attempted, acknowledged }) in &self.series {
             let counted = counts.get(host).copied().unwrap_or(0);
-            if !(durable..=*attempted).contains(&counted) {
+            if !(acknowledged..=attempted).contains(&counted) {
                 verdict.wrong.push(format!(
-                    "{host}: {durable} acknowledged, {counted} counted, {attempted} attempted"
+                    "{host}: {acknowledged} acknowledged, {counted} counted, {attempted} attempted"
                 ));
             }
-            verdict.excuses.extend((counted..acknowledged.len()).map(|_| Excuse::UnflushedPointLost));
         }
     }
 }
@@ -167,15 +162,6 @@ impl UnkeyedWriters {
         }
     }
 
-    /// Allows the loss of the writes that were acknowledged within the last `unflushed`.
-    pub fn note_blackout(&self, unflushed: Duration) {
-        let mut ledger = self.ledger.lock();
-        ledger.hosts.clear();
-        for series in ledger.series.values_mut() {
-            series.flushed_until.get_or_insert(Instant::now() - unflushed);
-        }
-    }
-
     pub async fn check(&self, member: &Client, verdict: &mut Verdict) {
         let counts = counts_by_host(member).await;
         self.ledger.lock().compare(&counts, verdict);
@@ -207,7 +193,7 @@ async fn attempt_write(engine: Arc<Engine>, prefix: &'static str) -> Result<(), 
 #[test]
 fn a_retry_on_the_last_survivor_counts_once() {
     super::scene(async || {
-        let mut cluster = cluster(3, store::Sync::Always, Some(ISOLATED_AFTER));
+        let mut cluster = cluster(3, Some(ISOLATED_AFTER));
         cluster.tune = |options| options.write_timeout = LIMIT;
         let story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();
         let mut scene = Scene::of(story).await;
@@ -245,7 +231,7 @@ fn merged_batches_count_once_when_their_leader_is_killed() {
     const WINDOW: Duration = Duration::from_millis(60);
 
     super::scene(async || {
-        let mut cluster = cluster(3, store::Sync::Always, None);
+        let mut cluster = cluster(3, None);
         cluster.flush_time = Duration::from_millis(2);
         cluster.tune = |options| options.commit_window = WINDOW + 2 * member::merge::MERGE_DELAY;
         let mut story = Story::open(cluster, Chance::new(3), Chance::new(0)).await.unwrap();

@@ -577,7 +577,7 @@ fn an_alert_from_a_query_survives_the_rejoin_and_its_next_result_resolves_it() {
             Response::new(200, &[], body.to_string())
         });
         URL.set(influxdb.url()).unwrap();
-        let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(ISOLATED_AFTER));
+        let mut cluster = super::scenes::cluster(3, Some(ISOLATED_AFTER));
         cluster.tune = |options| test_engine::with_influxdb(URL.get().unwrap(), None)(options);
         let mut scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap()).await;
 

@@ -68,7 +68,7 @@ impl Leader {
             ShardMachine { feed: feed.clone(), saved: saved.clone(), log: log.clone(), state: state.clone() };
         let timing = Timing::default();
         let spool = dir.path().join("snapshots");
-        let options = Options { me: ME, group: group(SHARD), timing, sync: false, spool, joins: false };
+        let options = Options { me: ME, group: group(SHARD), timing, spool, joins: false };
 
         let security = Security::new(Some("a secret of a member that is alone in its tests"), None).unwrap();
         let link = Link::new(Identity::new(ME, "alone", "cluster"), security, LinkOptions::default());

@@ -40,8 +40,8 @@ const FAILURES_MAX: u32 = 20;
 struct Supervision {
     /// The term in which this member leads, and since when.
     led: Option<(u64, Instant)>,
-    /// The start of that term, until the catalog has it.
-    fence: Option<Command>,
+    /// The start of that term, until the catalog has it or is known not to need it.
+    term_start: Option<Command>,
     /// The membership change in progress.
     moving: Option<tokio::task::JoinHandle<()>>,
     transferred_at: Option<Instant>,
@@ -138,7 +138,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
             Ok(supervisor::TermStart { term, clock }) => {
                 let last_index = replica.feed.committed();
-                state.fence = Some(Command::BeginTerm { shard: replica.shard, term, last_index, clock });
+                state.term_start = Some(Command::BeginTerm { shard: replica.shard, term, last_index, clock });
                 state.led = Some((term, Instant::now()));
             }
             Err(why) => return cannot_lead(member, replica, state, &why).await,
@@ -149,7 +149,9 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     // After a restart the catalog may be older than the shard. Tasks missing from it would stop and lose their state. Points
     // wait until the tasks run.
     let is_current = *member.current.borrow();
-    if state.runs.is_none() && !(is_current && member.catch_up().await && fence(member, state).await) {
+    if state.runs.is_none()
+        && !(is_current && member.catch_up().await && record_term_start(member, state).await)
+    {
         let is_late = state.led.is_some_and(|(_, since)| since.elapsed() >= CATALOG_TIMEOUT);
         if is_late && !replica.intake.accepts_points() {
             let shard = replica.shard;
@@ -167,16 +169,17 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     transfer_to_preferred(member, replica, &status, state).await;
 }
 
-/// [Fences](catalog::terms) the former leaders. Returns true once the local catalog has all events of lost entries that will ever
-/// count, so that the log can be padded beyond them.
-async fn fence(member: &Member, state: &mut Supervision) -> bool {
-    let Some(command) = &state.fence else { return true };
-    if !member.catalog().has_version_5() {
+/// Records [where the log ended](catalog::terms) when this term began, if the catalog needs that. Returns true once the local
+/// catalog has all events of lost entries that will ever count, so that the log can be padded beyond them.
+async fn record_term_start(member: &Member, state: &mut Supervision) -> bool {
+    let Some(command @ Command::BeginTerm { shard, last_index, .. }) = &state.term_start else { return true };
+    if !member.catalog().needs_term_start(*shard, *last_index) {
+        state.term_start = None;
         return true;
     }
 
     let Ok(applied) = member.change(command).await else { return false };
-    state.fence = None;
+    state.term_start = None;
     member.wait_applied(applied.index, RESPONSE_TIMEOUT).await
 }
 

@@ -60,7 +60,7 @@ async fn reconcile_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
         Some(replica) if replica.group.has_diverged() => {
             tracing::warn!(
                 shard,
-                "after a power failure the other members lack what this one has: it resets its replica to their state"
+                "the shard's leader lacks entries that were committed here: this member resets its replica"
             );
             stop(member, &replica).await;
             delete_replica(member, shard).await;
@@ -103,7 +103,6 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
         me: member.me(),
         group: group(shard),
         timing: Timing { commit_notice_delay: COMMIT_NOTICE_DELAY, ..member.options.raft.clone() },
-        sync: host.options.sync == store::Sync::Always,
         spool: super::spool(host),
         joins,
     };

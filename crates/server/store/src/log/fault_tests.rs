@@ -2,14 +2,12 @@
 
 use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Duration;
 
 use super::disk::Disk;
-use super::{Log, Options, Record, Sync};
+use super::{Log, Options, Record};
 use crate::error::{Error, Result};
 
-const OPTIONS: Options =
-    Options { segment_bytes: 4096, sync: Sync::Interval(Duration::from_secs(3600)), purged_bytes_max: 0 };
+const OPTIONS: Options = Options { segment_bytes: 4096, purged_bytes_max: 0 };
 
 fn open(dir: &Path, disk: &Disk) -> Log {
     Log::open_on(dir, OPTIONS, disk.clone()).unwrap().0
@@ -71,19 +69,19 @@ fn a_power_failure_loses_unflushed_entries() {
     log.wait_durable(log.context.syncer.written()).unwrap();
 
     // Some in the same segment, some in later ones.
+    log.flushes().set_hung(true);
     for index in 51..150 {
         append(&log, 1, index..index + 1, 100).unwrap();
     }
 
     log.power_off();
+    log.flushes().set_hung(false);
     append(&log, 1, 150..151, 100).unwrap_err();
     drop(log);
 
     let log = open(dir.path(), &disk);
-    let left = indexes(&log, 1);
-    let last = left.last().copied().unwrap();
-    assert!((50..149).contains(&last), "{last}");
-    append(&log, 1, last + 1..last + 2, 100).unwrap();
+    assert_eq!(indexes(&log, 1), (1..=50).collect::<Vec<_>>());
+    append(&log, 1, 51..52, 100).unwrap();
 }
 
 #[test]
@@ -186,10 +184,11 @@ fn after_a_failed_flush_nothing_is_accepted() {
     let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..2, 10).unwrap();
+    log.wait_durable(log.context.syncer.written()).unwrap();
 
+    disk.faults.no_sync.store(true, SeqCst);
     let record = Record { group: 1, index: 2, kind: 0, parts: &[] };
     let position = log.append(&[record]).unwrap();
-    disk.faults.no_sync.store(true, SeqCst);
 
     let waiting = log.durable(position);
     assert!(matches!(log.wait_durable(position), Err(Error::SyncFailed { .. })));

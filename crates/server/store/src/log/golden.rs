@@ -61,6 +61,8 @@ fn open(dir: &Path) -> crate::Result<Log> {
 fn whole_segment(samples: &mut Samples) {
     let dir = TempDir::new().unwrap();
     let log = open(dir.path()).unwrap();
+    // Each record says how far the log was flushed when it was written.
+    log.flushes().set_hung(true);
     let record = |group, index, parts| Record { group, index, kind: 9, parts };
     log.append(&[record(1, 1, &[b"purged"]), record(1, 2, &[b"kept"]), record(1, 3, &[b"truncated"])])
         .unwrap();
@@ -69,6 +71,7 @@ fn whole_segment(samples: &mut Samples) {
     log.truncate_after(1, 2).unwrap();
 
     let end = log.forget(2).unwrap();
+    log.flushes().set_hung(false);
     drop(log);
     let path = segment::path_of(dir.path(), end.segment());
     let name = path.file_name().unwrap();

@@ -82,7 +82,7 @@ impl Supply {
     }
 
     /// Removes segments once `position` is flushed, where the record ends that made them obsolete.
-    /// The caller asks for that flush, and calls [`Supply::wake_after_flush`] after it.
+    /// The flushing thread calls [`Supply::wake_after_flush`] then.
     pub(crate) fn free(&self, numbers: Vec<u32>, position: Position) {
         let mut state = self.state.lock();
         state.freed.extend(numbers.into_iter().map(|number| (number, position)));

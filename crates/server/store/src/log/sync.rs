@@ -1,16 +1,16 @@
-//! Group commit: one thread flushes the log, and one flush completes all waiters.
+//! Group commit: one thread flushes whatever has been written, and the writes that arrive meanwhile share its next flush.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 
+use super::Position;
 use super::disk::Disk;
 use super::segment::Segment;
 use super::stats::Counters;
-use super::{Position, Sync};
 use crate::error::{Error, Result};
 
 /// Idle time before the durable position is written into the log.
@@ -24,13 +24,10 @@ struct Progress {
 
 /// The state shared by writers, waiters and the flushing thread.
 pub(crate) struct Syncer {
-    policy: Sync,
     state: Mutex<State>,
     wake: Condvar,
     written: AtomicU64,
     durable: AtomicU64,
-    /// Set by the first write after a flush, so that only that one wakes the thread.
-    dirty: AtomicBool,
     progress: watch::Sender<Progress>,
     progressed: Condvar,
     /// The durable position when the power went off.
@@ -38,8 +35,6 @@ pub(crate) struct Syncer {
 }
 
 struct State {
-    /// Flush immediately up to here.
-    want: u64,
     /// Segments that may have unflushed bytes, ascending; the last one is written to.
     open: Vec<Arc<Segment>>,
     failed: Option<Error>,
@@ -54,16 +49,14 @@ enum Step {
 
 impl Syncer {
     /// Everything up to `position` counts as flushed.
-    pub(crate) fn new(policy: Sync, active: Arc<Segment>, position: Position) -> Syncer {
+    pub(crate) fn new(active: Arc<Segment>, position: Position) -> Syncer {
         let durable = position.0;
-        let state = State { want: 0, open: vec![active], failed: None, stop: false };
+        let state = State { open: vec![active], failed: None, stop: false };
         Syncer {
-            policy,
             state: Mutex::new(state),
             wake: Condvar::new(),
             written: durable.into(),
             durable: durable.into(),
-            dirty: false.into(),
             progress: watch::Sender::new(Progress { durable, failed: None }),
             progressed: Condvar::new(),
             power_off: OnceLock::new(),
@@ -101,27 +94,9 @@ impl Syncer {
     /// Records that the kernel has everything up to `position`.
     pub(crate) fn wrote(&self, position: Position) {
         self.written.store(position.0, SeqCst);
-        if !self.dirty.swap(true, SeqCst) {
-            let _state = self.state.lock();
-            self.wake.notify_one();
-        }
-    }
-
-    /// Requests an immediate flush up to `position`.
-    pub(crate) fn request(&self, position: Position) -> Result<()> {
-        let mut state = self.state.lock();
-        if let Some(error) = &state.failed {
-            return Err(error.clone());
-        }
-        if state.stop {
-            return Err(Error::Closed);
-        }
-
-        if position.0 > state.want {
-            state.want = position.0;
-            self.wake.notify_one();
-        }
-        Ok(())
+        // Without the lock, the thread could miss this between its check of `written` and its wait.
+        let _state = self.state.lock();
+        self.wake.notify_one();
     }
 
     /// A position from before the log was reopened may lie beyond its end, which no flush would ever reach.
@@ -132,13 +107,8 @@ impl Syncer {
     pub(crate) fn wait(&self, position: Position) -> impl Future<Output = Result<()>> + Send + use<> {
         let position = self.reachable(position);
         let mut progress = self.progress.subscribe();
-        let early =
-            if self.durable() >= position { Some(Ok(())) } else { self.request(position).err().map(Err) };
 
         async move {
-            if let Some(result) = early {
-                return result;
-            }
             let reached = |p: &Progress| p.durable >= position.0 || p.failed.is_some();
             match progress.wait_for(reached).await {
                 Ok(p) if p.durable >= position.0 => Ok(()),
@@ -154,7 +124,6 @@ impl Syncer {
             return Ok(());
         }
 
-        self.request(position)?;
         let mut state = self.state.lock();
         while self.durable() < position {
             if let Some(error) = &state.failed {
@@ -217,24 +186,14 @@ impl Syncer {
 
     fn next_step(&self, noted: u64) -> Step {
         let mut state = self.state.lock();
-        let mut dirty_since = None;
         let mut idle_since = None;
         loop {
             let written = self.written.load(SeqCst);
             let durable = self.durable.load(SeqCst);
             if written > durable {
-                let since = *dirty_since.get_or_insert_with(Instant::now);
-                if state.stop || state.want > durable || self.due(since) {
-                    return self.flush_step(&state);
-                }
-
-                match self.policy {
-                    Sync::Interval(interval) => match since.checked_add(interval) {
-                        Some(due) => _ = self.wake.wait_until(&mut state, due),
-                        None => self.wake.wait(&mut state),
-                    },
-                    Sync::Always => return self.flush_step(&state),
-                }
+                let number = Position(written).segment();
+                let segments = state.open.iter().filter(|s| s.number <= number).cloned().collect();
+                return Step::Flush(segments, written);
             } else if state.stop {
                 return Step::Stop;
             } else if noted < durable {
@@ -247,22 +206,6 @@ impl Syncer {
                 self.wake.wait(&mut state);
             }
         }
-    }
-
-    fn due(&self, since: Instant) -> bool {
-        match self.policy {
-            Sync::Always => true,
-            Sync::Interval(interval) => since.elapsed() >= interval,
-        }
-    }
-
-    fn flush_step(&self, state: &State) -> Step {
-        // Cleared before `written` is read: a write in between sets it again and is seen next time.
-        self.dirty.store(false, SeqCst);
-        let target = self.written.load(SeqCst);
-        let number = Position(target).segment();
-        let segments = state.open.iter().filter(|s| s.number <= number).cloned().collect();
-        Step::Flush(segments, target)
     }
 
     fn publish(&self, target: u64, result: Result<()>) -> bool {

@@ -1,15 +1,25 @@
 //! Fixtures of the log's tests: small logs, and distinct payloads.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use store::{Error, Log, Options, Position, Record, Recovery, Sync};
+use store::{Error, Log, Options, Position, Record, Recovery};
 
-/// A flush interval that no test reaches, so that only requested flushes happen.
-pub const NEVER: Sync = Sync::Interval(Duration::from_secs(3600));
+/// Keeps what is appended to a log unflushed, until it is dropped.
+pub struct HeldFlushes<'a>(&'a Log);
+
+pub fn hold_flushes(log: &Log) -> HeldFlushes<'_> {
+    log.flushes().set_hung(true);
+    HeldFlushes(log)
+}
+
+impl Drop for HeldFlushes<'_> {
+    fn drop(&mut self) {
+        self.0.flushes().set_hung(false);
+    }
+}
 
 pub fn options(segment_bytes: u64) -> Options {
-    Options { segment_bytes, sync: NEVER, ..Options::default() }
+    Options { segment_bytes, ..Options::default() }
 }
 
 pub fn open(dir: &Path, segment_bytes: u64) -> Log {

@@ -83,7 +83,7 @@ impl Comparison<'_> {
     }
 
     /// A side that lacks the point of an event sends it at a later point, under another key. The cluster and each isolation
-    /// may do so once, and once more for each power failure that can have lost the point.
+    /// may do so once.
     fn check_shifted_copies(&mut self, arrival: &Arrival) {
         // An event can bring the receiver back from an isolated member's level before a correction does.
         let is_contradicted = |last: &&Arrival| last.is_provisional() && last.level() != arrival.level();
@@ -101,7 +101,7 @@ impl Comparison<'_> {
 
         let faults = &self.evidence.faults;
         let senders = if arrival.is_provisional() { faults.isolations.max(1) } else { 1 };
-        if times.len() > senders + faults.unflushed.len() {
+        if times.len() > senders {
             self.refuse(arrival, "repeats an event under another time");
         }
     }
@@ -260,13 +260,7 @@ impl Comparison<'_> {
         let new: Vec<&Arrival> =
             self.earlier.iter().copied().filter(|other| keys.insert(&other.idempotency_key)).collect();
         let level = self.expected.keys().next_back().map_or(OK, |(.., level)| level);
-        let Some(last) = new.last().filter(|last| last.level() != level) else { return };
-
-        // Points that are resent after a power failure are late, and repeat the right level under a key that was used before.
-        let is_resent = self.late_since.is_some() && !self.evidence.faults.unflushed.is_empty();
-        if is_resent && self.earlier.last().is_some_and(|repeat| repeat.level() == level) {
-            self.verdict.excuses.push(Excuse::UnflushedPointLost);
-        } else {
+        if let Some(last) = new.last().filter(|last| last.level() != level) {
             self.refuse(last, "is the last notification, but not the last level");
         }
     }

@@ -151,10 +151,7 @@ impl Judge {
 
         self.replicating.retain(|id, (first, observed)| {
             let alert = self.model.alerts.entry(*id).or_default();
-            // A power failure can lose a whole level. Then the next one may be no change.
-            let has_level = |view: &View| {
-                view.alerts[id].0 == alert.level && (view.alerts[id].1 >= *first || self.is_calm)
-            };
+            let has_level = |view: &View| view.alerts[id].0 == alert.level && view.alerts[id].1 >= *first;
             *observed = if !views.is_empty() && views.iter().all(has_level) { *observed + 1 } else { 0 };
             alert.is_replicating = *observed < OBSERVATIONS;
             alert.is_replicating
