@@ -14,12 +14,8 @@ use std::time::Duration;
 const STALE_DELAY: Duration = Duration::from_secs(10);
 
 impl Engine {
-    /// The measurements that tasks with `resolveOnExpiry()` read. There are none while a member cannot read markers.
+    /// The measurements that tasks with `resolveOnExpiry()` read.
     pub fn expiring_measurements(&self) -> Arc<Measurements> {
-        if !self.catalog().has_version_5() {
-            return Arc::default();
-        }
-
         let known = self.host.runs.known.lock();
         let mut cached = self.markers.measurements.lock();
         if let Some((_, measurements)) = cached.as_ref().filter(|(index, _)| *index == known.index) {

@@ -116,19 +116,13 @@ impl Engine {
         member::latest::fetch(&self.host, &*self.membership, alerts).await
     }
 
-    /// Withdraws acknowledgements. Cluster version 4 withdraws those of all tasks that share an ID.
+    /// Withdraws acknowledgements.
     pub async fn unacknowledge(
         &self,
         alerts: &[SelectedAlert],
         user: Option<&User>,
     ) -> Result<(), TaskError> {
-        let command = if self.catalog().has_version_5() {
-            Command::UnacknowledgeSelected { alerts: alerts.to_vec(), now: self.now() }
-        } else {
-            Command::Unacknowledge {
-                alerts: alerts.iter().map(|alert| (alert.topic.clone(), alert.id.clone())).collect(),
-            }
-        };
+        let command = Command::UnacknowledgeSelected { alerts: alerts.to_vec(), now: self.now() };
         self.propose_on_call(command, user).await
     }
 }

@@ -82,8 +82,6 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
 /// Starts and stops tasks to match the catalog, and only then admits points: the previous leader may have failed before it logged
 /// them. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
 pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -> bool {
-    let has_version_5 = host.catalog().has_version_5();
-    replica.intake.with(|open| open.timekeeper.is_enabled |= has_version_5);
     if !pad_log(host, replica).await {
         return false;
     }

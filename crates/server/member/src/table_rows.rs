@@ -108,10 +108,6 @@ pub(crate) fn serve(host: &Arc<Host>) {
 
 /// Empty unless all shards respond.
 pub async fn unused_rows(host: &Host, membership: &dyn Membership, table: &str) -> Vec<String> {
-    if !host.catalog().has_version_5() {
-        return Vec::new();
-    }
-
     let rows = host.catalog().tables().get(table).iter().flat_map(|rows| rows.keys().cloned()).collect();
     let request = GetRowUse { table: table.to_owned(), rows };
     let (own, responses) = join(of_shards(host, request.clone()), membership.call_all(&request)).await;

@@ -66,8 +66,6 @@ pub enum Occasion {
 
 /// Compares a leader's wall clock with elapsed time and with the log.
 pub struct Timekeeper {
-    /// The cluster version allows time entries.
-    pub is_enabled: bool,
     /// A task has had timers during this term.
     pub has_timers: bool,
     /// See [`crate::clock::WallClock::allow_fast_forward`].
@@ -92,7 +90,6 @@ fn nanoseconds(duration: Duration) -> i64 {
 impl Timekeeper {
     pub fn new(logged: ShardTime, now: Reading) -> Timekeeper {
         Timekeeper {
-            is_enabled: logged.lead.is_some(),
             has_timers: false,
             is_fast_forwarded: false,
             logged,
@@ -149,16 +146,12 @@ impl Timekeeper {
     /// Takes back an entry of [`Self::next_entry`] that the log has refused.
     pub fn note_refused(&mut self, entry: &TaskEntry) {
         self.note_unavailable();
-        match entry {
-            TaskEntry::Resume { gap } => self.note_incomplete(*gap),
-            TaskEntry::Time(entry) => {
-                self.is_stale = true;
-                // The next entry reveals a step back by itself, and may have done so already.
-                self.pending.step += entry.step.max(0);
-                self.note_unobserved(entry.unobserved);
-                self.note_incomplete(entry.incomplete);
-            }
-            _ => {}
+        if let TaskEntry::Time(entry) = entry {
+            self.is_stale = true;
+            // The next entry reveals a step back by itself, and may have done so already.
+            self.pending.step += entry.step.max(0);
+            self.note_unobserved(entry.unobserved);
+            self.note_incomplete(entry.incomplete);
         }
     }
 
@@ -167,10 +160,6 @@ impl Timekeeper {
         self.detect_step(now);
         if !self.has_timers {
             self.pending = TimeEntry { step: self.pending.step, ..TimeEntry::default() };
-        }
-        if !self.is_enabled {
-            let gap = std::mem::take(&mut self.pending).incomplete;
-            return (gap > 0).then_some(TaskEntry::Resume { gap });
         }
 
         let clock = now.entries.max(last_clock.saturating_add(1));
@@ -249,21 +238,5 @@ mod tests {
             assert!(matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed));
             keeper.note_refused(&entry);
         }
-    }
-
-    #[test]
-    fn version_4_logs_downtime_in_its_own_entry_until_that_is_accepted() {
-        let now = Reading { wall: START + SECOND, entries: START + SECOND, instant: Instant::now() };
-        let mut keeper = Timekeeper::new(ShardTime { now: START, lead: None }, now);
-        keeper.has_timers = true;
-        keeper.take_over(true);
-
-        let refused = keeper.next_entry(now, START, Occasion::Poll).expect("an entry");
-        keeper.note_refused(&refused);
-        assert!(matches!(
-            keeper.next_entry(now, START, Occasion::Poll),
-            Some(TaskEntry::Resume { gap: SECOND })
-        ));
-        assert!(keeper.next_entry(now, START, Occasion::Poll).is_none());
     }
 }

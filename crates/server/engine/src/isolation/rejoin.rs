@@ -92,9 +92,7 @@ impl Engine {
         self.membership.set_write_target(WriteTarget::Cluster);
 
         tokio::join!(announce(), self.wait_for_events());
-        if self.catalog().has_version_5() {
-            self.adopt_alerts(isolated, fork).await?;
-        }
+        self.adopt_alerts(isolated, fork).await?;
         self.merge_on_call(isolated, Phase::Complete).await?;
 
         let started = self.now() - self.started.elapsed().as_nanos() as i64;
@@ -110,10 +108,6 @@ impl Engine {
 
     /// Whether the cluster's deadmen would mistake the hosts whose points are being backfilled for silent ones.
     async fn must_pause_deadmen(&self, isolated: &Engine, gap_began: model::Time) -> bool {
-        if !self.catalog().has_version_5() {
-            return true;
-        }
-
         // If this member has only ever had a share of the points, the others have not missed any host.
         if isolated.catalog().alerting().writers_throughout() != Writers::Unknown {
             return false;
@@ -226,11 +220,8 @@ impl Engine {
         }
 
         for reports in parts {
-            let command = if self.catalog().has_version_5() {
-                Command::MergeIsolation { member, fork, reports, now: self.host.recovery.clock.wall() }
-            } else {
-                Command::MergeReports { member, fork, reports }
-            };
+            let command =
+                Command::MergeIsolation { member, fork, reports, now: self.host.recovery.clock.wall() };
 
             // A leader change must not abort the rejoin: new points would overtake the older ones.
             self.membership.propose_until_applied(command).await?;

@@ -17,7 +17,7 @@ impl Engine {
         definition: &mut Definition,
         before: &PreviousRun<'_>,
     ) -> Result<Arc<Task>, TaskError> {
-        definition.keeps_watched = matches!(before, PreviousRun::Disabled) && self.catalog().has_version_5();
+        definition.keeps_watched = matches!(before, PreviousRun::Disabled);
         let running = self.host.router.task(&definition.id);
         let before = match before {
             PreviousRun::Nothing | PreviousRun::Disabled => None,
@@ -28,13 +28,9 @@ impl Engine {
         definition.placement = None;
         let built = self.build_run(definition)?;
 
-        let may_divide_deadmen = self.catalog().has_version_5();
-        let ordered = if may_divide_deadmen { built.divided_placement() } else { built.ordered_placement() };
-
-        // Before version 5, a task that gains a deadman must give up its placement: the other members would count in one shard only.
+        let ordered = built.divided_placement();
         let needs_one_shard = matches!(built.placement, Placement::Whole(_));
-        let is_confined = needs_one_shard && !may_divide_deadmen;
-        let kept = before.and_then(|before| kept_placement(before, &built)).filter(|_| !is_confined);
+        let kept = before.and_then(|before| kept_placement(before, &built));
         let placement = kept.unwrap_or_else(|| ordered.clone());
         let built = if placement == built.placement {
             built

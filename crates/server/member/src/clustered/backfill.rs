@@ -45,7 +45,7 @@ impl Member {
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
 
-        let source = self.catalog().has_version_5().then(|| Source::of_member(self.me()));
+        let source = Source::of_member(self.me());
 
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0);
@@ -61,7 +61,7 @@ async fn send_all(
     from: &Host,
     directory: &SharedDirectory,
     entries: RangeInclusive<u64>,
-    source: Option<Source>,
+    source: Source,
 ) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
     let is_share = from.catalog().alerting().writers_throughout() == Writers::Shared;
@@ -85,11 +85,9 @@ async fn send_all(
         }
 
         for mut logged in read.into_iter().flatten() {
-            if let Some(source) = source {
-                source.mark(&mut logged.entry);
-                if is_share {
-                    mark_share(&mut logged.entry);
-                }
+            source.mark(&mut logged.entry);
+            if is_share {
+                mark_share(&mut logged.entry);
             }
 
             points += logged.entry.points() as u64;

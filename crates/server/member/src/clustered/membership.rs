@@ -71,7 +71,6 @@ impl Membership for Member {
     /// Sends the points to the leaders of their shards.
     fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
         let Points { lanes, directories, mut named, is_windowed } = points;
-        let may_merge = is_windowed && self.catalog().has_version_5();
         let clock = self.host.recovery.clock.now();
         let limit = self.host.options.write_timeout;
 
@@ -88,7 +87,7 @@ impl Membership for Member {
             directory.lock().note_written(&runs, clock);
             let entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
-            let ack = senders[shard as usize].send(directory, entry, identity, may_merge);
+            let ack = senders[shard as usize].send(directory, entry, identity, is_windowed);
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
             let commit = async move { ack.await.map_err(stopping)?.map(|()| None) };
             commits.push((shard, commit.boxed().shared()));

@@ -103,18 +103,6 @@ fn limit_command(host: &Host, incoming: usize) -> Option<Command> {
     let alerting = catalog.alerting();
     let bytes = alerting.topics.bytes() as u64;
 
-    if !catalog.has_version_5() {
-        if bytes <= max {
-            return None;
-        }
-        tracing::warn!(
-            bytes,
-            max,
-            "the topics have more alerts than there is memory for; the oldest are evicted"
-        );
-        return Some(Command::ForgetAlerts { bytes_max: max - max / 8 });
-    }
-
     // Most clusters never come near the limit, and need not store it.
     let stored = &alerting.capacity.limits;
     if stored.is_empty() && bytes + ((incoming * EVENT_BYTES) as u64) < max / 4 {

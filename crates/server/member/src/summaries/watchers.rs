@@ -73,10 +73,6 @@ pub async fn watchers(
     membership: &dyn Membership,
     matchers: &[String],
 ) -> Option<BTreeSet<String>> {
-    if !host.catalog().has_version_5() {
-        return None;
-    }
-
     let request = GetWatchers { matchers: matchers.to_vec() };
     let (mut all, responses) = join(of_shards(host, &request), membership.call_all(&request)).await;
     for found in responses.values() {
