@@ -37,7 +37,7 @@ async fn other_version() {
     Member::open(dir.path()).await.stop().await;
     std::fs::write(dir.path().join("FORMAT"), "farad 99\n").expect("written");
     let error = refused(dir.path(), |_| {}).await;
-    assert!(error.contains("names format 99, but this build supports formats 1 to 5"), "{error}");
+    assert!(error.contains("names format 99, but this build supports formats 1 to 6"), "{error}");
     assert!(error.contains("install a release that supports format 99"), "{error}");
 }
 
