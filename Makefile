@@ -76,6 +76,7 @@ upgrade-test: prerequisites-dev
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/old_cluster_test.py
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/isolated_member_test.py
+	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/encryption_test.py
 
 # What `kapacitord version` shows.
 BUILD_INFO = FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)"

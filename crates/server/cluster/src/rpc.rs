@@ -1,18 +1,20 @@
 //! Traffic between members over TCP. [`Link`] sends; it is the [`Carrier`](crate::Carrier) of real members.
 //! [`Server`] accepts connections and passes requests to a [`Receiver`](crate::Receiver).
 //!
-//! A connection begins with a handshake of our own (`handshake`), before any HTTP/2. Both sides exchange the
-//! protocol version and their identity, and prove that they know the shared secret. The proof covers a
-//! challenge that is new for each connection, so a recorded one is worthless and clocks do not matter. The
-//! secret itself is never sent. With TLS, the handshake runs inside the TLS connection. Both sides must then
-//! show certificates of the configured authority, with the names of the members they speak for.
+//! A connection has three layers:
 //!
-//! A shared secret alone does not encrypt the traffic, and an attacker who can change packets can take over a
-//! connection. Set `[rpc] tls-enabled` where that is a danger. A weak secret can be guessed from a recording,
-//! so make it random, 32 characters or more.
+//! 1. Mutual TLS 1.3, with a key that is derived from the shared secret (`secret_tls`). With `[rpc] tls-enabled`, both
+//!    sides instead show certificates of the configured authority, with the names of the members they speak for (`tls`).
+//!    A rolling upgrade omits this layer for members of version 5 (`clear_text`).
+//! 2. A handshake of our own (`handshake`). Both sides exchange the protocol version and their identity, and prove that
+//!    they know the shared secret. The proof covers a challenge that is new for each connection, so a recorded one is
+//!    worthless and clocks do not matter.
+//! 3. gRPC (`proto/peer.proto`).
 //!
-//! After the handshake the connection carries gRPC (`proto/peer.proto`).
+//! The secret itself is never sent. Anyone who can connect can test guesses of it offline, so the configuration requires a
+//! long random one.
 
+mod clear_text;
 mod cork;
 mod error;
 #[cfg(test)]
@@ -21,11 +23,13 @@ mod handshake;
 mod hello;
 mod identity;
 mod link;
+mod secret_tls;
 mod security;
 mod server;
 mod tls;
 mod wire;
 
+pub use clear_text::ClearText;
 pub use error::Error;
 pub use hello::VERSION;
 pub use identity::{Identity, Names};

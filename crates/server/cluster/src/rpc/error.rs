@@ -14,6 +14,8 @@ pub enum Error {
     File { path: PathBuf, key: &'static str, why: files::SettingError },
     #[error("cannot use the certificate of the peer port: {0}; check [rpc] ssl-ca, ssl-cert and ssl-key")]
     Certificate(String),
+    #[error("cannot derive the key of the peer port from [cluster] shared-secret: {0}")]
+    Key(rustls::Error),
     #[error("cannot listen on {address} for other members: {why}; set [rpc] bind-address")]
     Bind { address: String, why: std::io::Error },
 }

@@ -21,6 +21,9 @@ fn formats_are_unchanged() {
         }
 
         samples.constants("TLS constants", "server/cluster/src/rpc/tls.rs");
+        samples.constants("secret TLS constants", "server/cluster/src/rpc/secret_tls.rs");
+        let key = super::secret_tls::derive_key("secret").unwrap();
+        samples.bytes("public key of the secret", &key.public_key().unwrap());
         // The bodies of these calls have their samples in `raft` and in the engine.
         samples.constants("kind of call", "server/cluster/src/carrier.rs");
         samples.bytes(

@@ -5,8 +5,8 @@
 
 use super::Identity;
 use super::hello::{
-    Code, HEAD, Header, Hello, NAME_MAX, PROOF, Reason, Refusal, Side, VERSION, Welcome, is_proof, message,
-    prove,
+    Code, DIFFERENT_SECRET, HEAD, Header, Hello, NAME_MAX, PROOF, Reason, Refusal, Side, VERSION, Welcome,
+    is_proof, message, prove,
 };
 use crate::MemberId;
 use ring::hmac::Key;
@@ -123,10 +123,7 @@ where
     if let Some(key) = secret
         && !is_proof(key, Side::Dialer, &hello_sent, &sent, &proof)
     {
-        return Err(refusing(
-            Reason::Secret,
-            "it has a different shared secret: compare [cluster] shared-secret",
-        ));
+        return Err(refusing(Reason::Secret, DIFFERENT_SECRET));
     }
 
     if hello.to.is_some_and(|to| to != me) {

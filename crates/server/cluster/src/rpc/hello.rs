@@ -26,6 +26,8 @@ const MAGIC: &[u8; 5] = b"FARAD";
 /// Bytes of a challenge and of a proof.
 pub const PROOF: usize = 32;
 
+pub const DIFFERENT_SECRET: &str = "it has a different shared secret: compare [cluster] shared-secret";
+
 /// Kinds of message in the handshake, in the order in which they are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Code {

@@ -1,13 +1,15 @@
-//! Mutual TLS with certificates from files, which are loaded again when they change.
+//! Mutual TLS with certificates from files, which are loaded again when they change, and what it has in common with
+//! `secret_tls`.
 
 use super::Error;
+use super::hello::{DIFFERENT_SECRET, Reason, Refusal};
 use files::SettingError;
 use files::certificates::{self, Reloader};
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,6 +34,25 @@ pub struct Configs {
     pub client: Arc<ClientConfig>,
 }
 
+impl Configs {
+    /// Both sides require the ALPN `protocol`.
+    pub fn new(mut server: ServerConfig, mut client: ClientConfig, protocol: &[u8]) -> Configs {
+        server.alpn_protocols = vec![protocol.to_vec()];
+        client.alpn_protocols = vec![protocol.to_vec()];
+
+        // A resumed session would outlive a certificate that has expired or been replaced.
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+        client.resumption = Resumption::disabled();
+        Configs { server: Arc::new(server), client: Arc::new(client) }
+    }
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but aws-lc needs a larger C toolchain")]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 pub type Tls = Reloader<Configs, Error>;
 
 pub fn load(files: TlsFiles) -> Result<Tls, Error> {
@@ -43,14 +64,10 @@ fn configs(files: &TlsFiles) -> Result<Configs, Error> {
     let roots = Arc::new(roots(&files.ca)?);
     let chain = certificates(&files.cert, "ssl-cert")?;
     let key = certificates::key(&files.key).map_err(|why| unusable(&files.key, "ssl-key", why))?;
-    #[expect(
-        deprecated,
-        reason = "ring has no post-quantum key exchange, but aws-lc needs a larger C toolchain"
-    )]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = provider();
     let server = server(roots.clone(), chain.clone(), key.clone_key(), provider.clone())?;
     let client = client(roots, chain, key, provider)?;
-    Ok(Configs { server: Arc::new(server), client: Arc::new(client) })
+    Ok(Configs::new(server, client, PROTOCOL))
 }
 
 fn server(
@@ -62,16 +79,10 @@ fn server(
     let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
         .build()
         .map_err(|why| Error::Certificate(why.to_string()))?;
-    let mut config = ServerConfig::builder_with_provider(provider)
+    ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
-        .map_err(|why| Error::Certificate(why.to_string()))?;
-    config.alpn_protocols = vec![PROTOCOL.to_vec()];
-
-    // A resumed session would outlive a certificate that has expired or been replaced.
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    Ok(config)
+        .map_err(|why| Error::Certificate(why.to_string()))
 }
 
 fn client(
@@ -80,13 +91,10 @@ fn client(
     key: PrivateKeyDer<'static>,
     provider: Arc<CryptoProvider>,
 ) -> Result<ClientConfig, Error> {
-    let mut config = ClientConfig::builder_with_provider(provider)
+    ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .and_then(|builder| builder.with_root_certificates(roots).with_client_auth_cert(chain, key))
-        .map_err(|why| Error::Certificate(why.to_string()))?;
-    config.alpn_protocols = vec![PROTOCOL.to_vec()];
-    config.resumption = Resumption::disabled();
-    Ok(config)
+        .map_err(|why| Error::Certificate(why.to_string()))
 }
 
 fn roots(path: &Path) -> Result<RootCertStore, Error> {
@@ -114,24 +122,31 @@ pub fn names(certificate: &CertificateDer<'_>, name: &str) -> Result<(), String>
         .map_err(|_| format!("its certificate is not for {name}"))
 }
 
-/// True if TLS refused the other side, or was refused by it, for a reason that a second try would
-/// not change.
-pub fn is_refusal(error: &io::Error) -> bool {
+/// Why TLS refused the other side, or was refused by it. `None` if a second try may succeed.
+pub fn refusal(error: &io::Error) -> Option<Refusal> {
     use rustls::AlertDescription as Alert;
 
-    let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) else {
-        return false;
-    };
+    let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     match error {
-        rustls::Error::AlertReceived(alert) => {
-            !matches!(alert, Alert::CloseNotify | Alert::InternalError | Alert::UserCanceled)
+        rustls::Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
+        | rustls::Error::AlertReceived(Alert::AccessDenied) => {
+            Some(Refusal::new(Reason::Secret, DIFFERENT_SECRET))
         }
-        rustls::Error::InvalidCertificate(_)
+        rustls::Error::NoApplicationProtocol | rustls::Error::AlertReceived(Alert::NoApplicationProtocol) => {
+            let why = "only one side has certificates: set [rpc] tls-enabled on all members, or on none";
+            Some(Refusal::new(Reason::Certificate, why))
+        }
+        rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => {
+            let why = "it does not speak TLS: that is no member's RPC port, or the member needs an upgrade";
+            Some(Refusal::new(Reason::Version, why))
+        }
+        rustls::Error::AlertReceived(Alert::CloseNotify | Alert::InternalError | Alert::UserCanceled) => None,
+        rustls::Error::AlertReceived(_)
+        | rustls::Error::InvalidCertificate(_)
         | rustls::Error::NoCertificatesPresented
         | rustls::Error::PeerIncompatible(_)
-        | rustls::Error::InvalidMessage(_)
-        | rustls::Error::NoApplicationProtocol => true,
-        _ => false,
+        | rustls::Error::InvalidMessage(_) => Some(Refusal::new(Reason::Certificate, error.to_string())),
+        _ => None,
     }
 }
 

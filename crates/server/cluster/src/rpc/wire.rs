@@ -1,6 +1,8 @@
 //! A connection with TLS or without, and a guard that lives as long as the connection.
 
 use super::cork::CorkedStream;
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,23 +15,24 @@ pub enum Pipe {
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-pub trait Guard: Send + Unpin + 'static {
-    /// Returns true if the connection must end now. Wakes the task when that changes.
-    fn is_cut(&mut self, _cx: &mut Context<'_>) -> bool {
-        false
-    }
-}
-
 /// A connection, past its handshake.
 pub struct Wire<G> {
     pub pipe: CorkedStream<Pipe>,
     /// Dropped with the connection.
     pub guard: G,
+    /// Ends the connection when it resolves; `None` afterwards.
+    cut: Option<BoxFuture<'static, ()>>,
 }
 
 impl<G> Wire<G> {
-    pub fn new(pipe: Pipe, guard: G) -> Wire<G> {
-        Wire { pipe: CorkedStream::new(pipe), guard }
+    pub fn new(pipe: Pipe, guard: G, cut: BoxFuture<'static, ()>) -> Wire<G> {
+        Wire { pipe: CorkedStream::new(pipe), guard, cut: Some(cut) }
+    }
+
+    /// Returns true if the connection must end now. Wakes the task when that changes.
+    fn is_cut(&mut self, cx: &mut Context<'_>) -> bool {
+        self.cut.take_if(|cut| cut.poll_unpin(cx).is_ready());
+        self.cut.is_none()
     }
 }
 
@@ -83,18 +86,18 @@ impl AsyncWrite for Pipe {
     }
 }
 
-impl<G: Guard> AsyncRead for Wire<G> {
+impl<G: Unpin> AsyncRead for Wire<G> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = self.get_mut();
         // An HTTP/2 connection always waits for something to read, so it notices this immediately.
-        if wire.guard.is_cut(cx) {
+        if wire.is_cut(cx) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         Pin::new(&mut wire.pipe).poll_read(cx, buf)
     }
 }
 
-impl<G: Guard> AsyncWrite for Wire<G> {
+impl<G: Unpin> AsyncWrite for Wire<G> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.get_mut().pipe).poll_write(cx, buf)
     }

@@ -85,7 +85,7 @@ async fn certificates_and_a_secret() {
         (both(&first, SECRET), None),
         (both(&first, "another"), Some("a different shared secret")),
         (first.security(), Some("requires a shared secret")),
-        (secret(), Some("requires TLS")),
+        (upgrading(&[2]).0, Some("requires TLS")),
     ] {
         let link = link(security);
         link.set_addresses(only(2, server.address()));
@@ -151,12 +151,27 @@ async fn a_server_with_a_bad_certificate() {
 }
 
 #[tokio::test]
-async fn a_server_without_tls() {
+async fn certificates_on_one_side_only() {
     let authority = Authority::new();
-    let server = serve(2, secret()).await;
-    let link = link(good(&authority, 1).security());
+    let first = good(&authority, 1);
+    let second = good(&authority, 2);
+    for (dialer, dialed) in [(first.security(), secret()), (secret(), second.security())] {
+        let server = serve(2, dialed).await;
+        let link = link(dialer);
+        link.set_addresses(only(2, server.address()));
+        is_denied(ask(&link, ECHO, "x").await, "set [rpc] tls-enabled on all members");
+    }
+}
+
+#[tokio::test]
+async fn members_with_certificates_use_no_clear_text_during_an_upgrade() {
+    let authority = Authority::new();
+    let first = good(&authority, 1);
+    let second = good(&authority, 2);
+    let server = serve(2, second.security()).await;
+    let link = link(first.security().with_clear_text(upgrading(&[2]).1));
     link.set_addresses(only(2, server.address()));
-    assert!(matches!(ask(&link, ECHO, "x").await, Err(cluster::CarryError::Denied { .. })));
+    assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
 }
 
 /// A non-member may only ask to join, under the name that its certificate proves. What it may do

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cluster::carrier::kind;
-use cluster::rpc::{Address, Identity, Link, LinkOptions, Names, Security, Server, ServerOptions};
+use cluster::rpc::{Address, ClearText, Identity, Link, LinkOptions, Names, Security, Server, ServerOptions};
 use cluster::{Carrier, CarryError, Frames, MemberId, Receiver, Topic};
 use futures::future::{BoxFuture, ready};
 use futures::stream::BoxStream;
@@ -91,6 +91,13 @@ pub fn identity(member: MemberId) -> Identity {
 
 pub fn secret() -> Security {
     Security::new(Some(SECRET), None).unwrap()
+}
+
+/// The security of a member during a rolling upgrade, in which `old_members` still run version 5.
+pub fn upgrading(old_members: &[MemberId]) -> (Security, ClearText) {
+    let clear_text = ClearText::default();
+    clear_text.allow(old_members.iter().copied().collect());
+    (secret().with_clear_text(clear_text.clone()), clear_text)
 }
 
 /// Options of a server on a free port that knows members by [`name`].

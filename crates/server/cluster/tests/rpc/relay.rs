@@ -34,6 +34,11 @@ impl Relay {
         Relay { address, sent, silent }
     }
 
+    /// Whether an observer could read `text` in what the link has sent.
+    pub fn shows(&self, text: &str) -> bool {
+        self.sent.lock().windows(text.len()).any(|bytes| bytes == text.as_bytes())
+    }
+
     /// Forwards nothing from now on, but closes nothing either.
     pub fn fall_silent(&self) {
         self.silent.send_replace(true);

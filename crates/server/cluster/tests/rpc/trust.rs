@@ -26,15 +26,16 @@ async fn a_wrong_secret() {
     let link = link(Security::new(Some("another"), None).unwrap());
     link.set_addresses(only(2, server.address()));
     is_denied(ask(&link, ECHO, "x").await, "a different shared secret");
+    test_support::until("the server to count it", || server.stats().rejected_secret > 0).await;
     let stats = server.stats();
     assert_eq!((stats.rejected_secret, stats.admitted, stats.requests), (1, 0, 0));
 }
 
-/// A server that does not know the secret gets no requests.
+/// Even without TLS, a server that does not know the secret gets no requests.
 #[tokio::test]
 async fn a_server_that_only_pretends() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let link = link(secret());
+    let link = link(upgrading(&[2]).0);
     link.set_addresses(only(2, listener.local_addr().unwrap()));
 
     let pretender = async {
@@ -56,17 +57,17 @@ async fn a_server_that_only_pretends() {
     assert_eq!(rest, b"");
 }
 
-/// A recorded handshake is worthless on another connection.
+/// Even without TLS, a recorded handshake is worthless on another connection.
 #[tokio::test]
 async fn a_replay() {
-    let server = serve(2, secret()).await;
+    let server = serve(2, upgrading(&[1]).0).await;
     let relay = Relay::to(server.address()).await;
-    let link = link(secret());
+    let link = link(upgrading(&[2]).0);
     link.set_addresses(only(2, relay.address));
     ask(&link, ECHO, "move the money").await.unwrap();
 
     let recorded = relay.sent.lock().clone();
-    assert!(recorded.windows(14).any(|bytes| bytes == b"move the money"));
+    assert!(relay.shows("move the money"));
 
     let response = send_raw(&server, &recorded).await;
     assert!(response.contains("a different shared secret"), "{response}");
@@ -88,7 +89,7 @@ async fn a_server_of_another_version() {
     // It may send a refusal, or continue with the handshake.
     for response in [message(VERSION + 1, 4, b"\x03too old"), message(VERSION + 1, 1, b"")] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let link = link(secret());
+        let link = link(upgrading(&[2]).0);
         link.set_addresses(only(2, listener.local_addr().unwrap()));
 
         let server = async {
@@ -112,7 +113,7 @@ async fn garbage() {
     let garbage: [&[u8]; 5] = [
         b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
-        &[22, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3],
+        &[23, 3, 3, 0, 200, 1, 0, 0, 196, 3, 3],
         &[255; 5000],
         b"FARAD\x00\x01\x00\xff\xff too long",
     ];
@@ -143,11 +144,12 @@ async fn a_member_that_gives_up_is_not_refused() {
     ask(&link, ECHO, "x").await.unwrap();
 
     let recorded = relay.sent.lock().clone();
-    let hello = &recorded[..10 + usize::from(u16::from_be_bytes([recorded[8], recorded[9]]))];
-    assert!(!send_raw(&server, hello).await.is_empty(), "it is challenged");
+    let first_record = &recorded[..5 + usize::from(u16::from_be_bytes([recorded[3], recorded[4]]))];
+    assert!(!send_raw(&server, first_record).await.is_empty(), "the server continues the handshake");
 
     let stats = server.stats();
-    assert_eq!((stats.rejected_secret, stats.rejected_other, stats.admitted), (0, 0, 1));
+    assert_eq!((stats.rejected_secret, stats.rejected_certificate, stats.rejected_other), (0, 0, 0));
+    assert_eq!(stats.admitted, 1);
 }
 
 #[tokio::test]

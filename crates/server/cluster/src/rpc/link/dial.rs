@@ -3,15 +3,18 @@
 use super::{Address, LinkOptions};
 use crate::MemberId;
 use crate::carrier::CarryError;
+use crate::rpc::clear_text::{Peer, is_response_without_tls};
 use crate::rpc::handshake::{Failure, introduce};
 use crate::rpc::hello::{Reason, Refusal};
-use crate::rpc::tls::is_refusal;
-use crate::rpc::wire::{Guard, Pipe, Wire};
+use crate::rpc::tls;
+use crate::rpc::wire::{Pipe, Wire};
 use crate::rpc::{CONNECTION_WINDOW, FRAME_BYTES_MAX, Identity, STREAM_WINDOW, Security};
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::ServerName;
-use std::future::{Ready, ready};
+use std::future::{Ready, pending, ready};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -62,26 +65,57 @@ impl Dialer {
         to: Option<MemberId>,
         deadline: Instant,
     ) -> Result<OpenChannel, Failure> {
-        let mut stream = self.tcp(&address.rpc, deadline).await?;
-        stream.set_nodelay(true)?;
+        let clear_text = self.security.clear_text();
+        if let Some(peer) = to.map(Peer::Member).filter(|peer| clear_text.is_allowed(*peer)) {
+            return self.connect_in_clear_text(address, to, deadline, peer).await;
+        }
 
-        let secret = self.security.secret();
-        let pipe = match self.security.tls() {
-            None => {
-                introduce(&mut stream, &self.identity, to, secret).await?;
-                Pipe::Plain(stream)
+        match self.connect_with_tls(address, to, deadline).await {
+            // Gossip reports the versions of members, but not that of a server of which only the address is known.
+            Err(Failure::Broken(error))
+                if to.is_none()
+                    && is_response_without_tls(&error)
+                    && clear_text.is_allowed(Peer::WithoutTls) =>
+            {
+                let deadline = Instant::now() + self.options.connect_timeout;
+                self.connect_in_clear_text(address, to, deadline, Peer::WithoutTls).await
             }
-            Some(tls) => {
-                let name = ServerName::try_from(address.name.clone()).map_err(|_| {
-                    let why = format!("{:?} is not a valid certificate name", address.name);
-                    Failure::Refusing(Refusal::new(Reason::Certificate, why))
-                })?;
-                let mut stream = TlsConnector::from(tls.client.clone()).connect(name, stream).await?;
-                introduce(&mut stream, &self.identity, to, secret).await?;
-                Pipe::Tls(Box::new(stream.into()))
-            }
+            connected => connected,
+        }
+    }
+
+    async fn connect_with_tls(
+        &self,
+        address: &Address,
+        to: Option<MemberId>,
+        deadline: Instant,
+    ) -> Result<OpenChannel, Failure> {
+        let stream = self.tcp(&address.rpc, deadline).await?;
+        let name = if self.security.has_certificates() {
+            ServerName::try_from(address.name.clone()).map_err(|_| {
+                let why = format!("{:?} is not a valid certificate name", address.name);
+                Failure::Refusing(Refusal::new(Reason::Certificate, why))
+            })?
+        } else {
+            // The key of the secret has no name, and TLS refuses some host names that resolve.
+            stream.peer_addr()?.ip().into()
         };
-        self.start_http2(pipe).await
+
+        let mut stream = TlsConnector::from(self.security.tls().client.clone()).connect(name, stream).await?;
+        introduce(&mut stream, &self.identity, to, self.security.secret()).await?;
+        self.start_http2(Pipe::Tls(Box::new(stream.into())), pending().boxed()).await
+    }
+
+    async fn connect_in_clear_text(
+        &self,
+        address: &Address,
+        to: Option<MemberId>,
+        deadline: Instant,
+        peer: Peer,
+    ) -> Result<OpenChannel, Failure> {
+        let mut stream = self.tcp(&address.rpc, deadline).await?;
+        introduce(&mut stream, &self.identity, to, self.security.secret()).await?;
+        self.start_http2(Pipe::Plain(stream), self.security.clear_text().revoked(peer)).await
     }
 
     /// Connects to the first address that accepts the connection.
@@ -111,13 +145,15 @@ impl Dialer {
         if let Some(local) = self.options.local_ip {
             socket.bind(SocketAddr::new(local, 0))?;
         }
-        socket.connect(remote).await
+        let stream = socket.connect(remote).await?;
+        stream.set_nodelay(true)?;
+        Ok(stream)
     }
 
-    /// Begins HTTP/2.
-    async fn start_http2(&self, pipe: Pipe) -> Result<OpenChannel, Failure> {
+    /// Begins HTTP/2. The connection ends when `cut` resolves.
+    async fn start_http2(&self, pipe: Pipe, cut: BoxFuture<'static, ()>) -> Result<OpenChannel, Failure> {
         let open = Arc::new(AtomicBool::new(true));
-        let wire = Wire::new(pipe, OpenGuard(open.clone()));
+        let wire = Wire::new(pipe, OpenGuard(open.clone()), cut);
         let channel = Endpoint::from_static("http://peer")
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
@@ -140,7 +176,7 @@ fn explain(address: &Address, failure: Failure) -> DialError {
     let mut is_refused = false;
 
     let error = match failure {
-        Failure::Broken(error) if is_refusal(&error) => denied(error.to_string()),
+        Failure::Broken(error) if let Some(refusal) = tls::refusal(&error) => denied(refusal.text),
         Failure::Broken(error) => {
             is_refused = error.kind() == io::ErrorKind::ConnectionRefused;
             unreachable(error.to_string())
@@ -155,8 +191,6 @@ fn explain(address: &Address, failure: Failure) -> DialError {
 
 /// Clears the flag when the connection ends.
 struct OpenGuard(Arc<AtomicBool>);
-
-impl Guard for OpenGuard {}
 
 impl Drop for OpenGuard {
     fn drop(&mut self) {

@@ -4,19 +4,19 @@ use super::gate::{Caller, certified};
 use super::stats::{Counters, RejectReason};
 use super::{Phase, ServerOptions, reached};
 use crate::MemberId;
+use crate::rpc::clear_text::Peer;
 use crate::rpc::handshake::{Failure, Guest, admit, refuse};
 use crate::rpc::hello::{Reason, Refusal};
-use crate::rpc::tls::is_refusal;
-use crate::rpc::wire::{Guard, Pipe, Wire};
+use crate::rpc::tls;
+use crate::rpc::wire::{Pipe, Wire};
 use crate::rpc::{Identity, Names, Security};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select};
 use rustls_pki_types::CertificateDer;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
@@ -105,8 +105,9 @@ impl Acceptor {
             drop(handshake);
             if let Some((pipe, caller)) = wire {
                 let guard = Admission::new(caller, &acceptor.0, connection);
+                let cut = acceptor.0.cut(&pipe);
                 // Fails if the server has stopped meanwhile.
-                let _ = admitted.send(Ok(Wire::new(pipe, guard))).await;
+                let _ = admitted.send(Ok(Wire::new(pipe, guard, cut))).await;
             }
         });
     }
@@ -147,8 +148,10 @@ impl Inner {
     async fn handshake(&self, stream: TcpStream, from: SocketAddr) -> Result<(Pipe, Caller), Rejection> {
         stream.set_nodelay(true)?;
         let (mut pipe, certificate) = self.secure(stream).await?;
+        let is_clear_text = matches!(pipe, Pipe::Plain(_));
         let check = |guest: &Guest| match &certificate {
             Some(certificate) => self.check(guest, certificate),
+            None if is_clear_text => self.security.clear_text().admit(),
             None => Ok(()),
         };
 
@@ -158,9 +161,8 @@ impl Inner {
         }
     }
 
-    /// Sets up TLS if it is configured. Only then there is a certificate.
+    /// Sets up TLS if the caller begins it. There is a certificate if the members are configured with them.
     async fn secure(&self, stream: TcpStream) -> Result<(Pipe, Option<CertificateDer<'static>>), Rejection> {
-        let Some(tls) = self.security.tls() else { return Ok((Pipe::Plain(stream), None)) };
         let refused = |why: &str, pipe| {
             let failure = Failure::Refusing(Refusal::new(Reason::Certificate, why));
             Rejection { failure, pipe: Some(pipe) }
@@ -168,10 +170,20 @@ impl Inner {
 
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [TLS_HANDSHAKE] {
-            return Err(refused("it requires TLS: set [rpc] tls-enabled here as well", Pipe::Plain(stream)));
+            if self.security.has_certificates() {
+                return Err(refused(
+                    "it requires TLS: set [rpc] tls-enabled here as well",
+                    Pipe::Plain(stream),
+                ));
+            }
+            return Ok((Pipe::Plain(stream), None));
         }
 
-        let stream = TlsAcceptor::from(tls.server.clone()).accept(stream).await?;
+        let stream = TlsAcceptor::from(self.security.tls().server.clone()).accept(stream).await?;
+        if !self.security.has_certificates() {
+            return Ok((Pipe::Tls(Box::new(stream.into())), None));
+        }
+
         let shown = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let certificate = shown.map(|certificate| certificate.clone().into_owned());
 
@@ -179,6 +191,18 @@ impl Inner {
         match certificate {
             Some(certificate) => Ok((pipe, Some(certificate))),
             None => Err(refused("it requires a certificate: set [rpc] ssl-cert", pipe)),
+        }
+    }
+
+    /// Resolves when an admitted connection must end.
+    fn cut(&self, pipe: &Pipe) -> BoxFuture<'static, ()> {
+        let mut phases = self.phases.clone();
+        let stopped = async move { reached(&mut phases, Phase::Cut).await }.boxed();
+        match pipe {
+            Pipe::Tls(_) => stopped,
+            Pipe::Plain(_) => {
+                select(stopped, self.security.clear_text().revoked(Peer::WithoutTls)).map(drop).boxed()
+            }
         }
     }
 
@@ -193,7 +217,9 @@ impl Inner {
     /// responds too slowly or when they find another member at a known address. That does not count.
     fn count(&self, from: &SocketAddr, failure: &Failure) {
         let (rejected, why) = match failure {
-            Failure::Broken(error) if is_refusal(error) => (RejectReason::Certificate, error.to_string()),
+            Failure::Broken(error) if let Some(refusal) = tls::refusal(error) => {
+                (rejected(refusal.reason), refusal.text)
+            }
             Failure::Broken(error) if has_hung_up(error) => return,
             Failure::Refusing(refusal) if refusal.reason == Reason::Target => return,
             Failure::Broken(error) => (RejectReason::Other, error.to_string()),
@@ -222,36 +248,21 @@ fn rejected(reason: Reason) -> RejectReason {
 /// Lives as long as an admitted connection.
 pub struct Admission {
     caller: Caller,
-    /// Resolves when the server reaches `Phase::Cut`; `None` afterwards.
-    cut: Option<BoxFuture<'static, ()>>,
     counters: Arc<Counters>,
     _place: OwnedSemaphorePermit,
 }
 
 impl Admission {
     fn new(caller: Caller, server: &Inner, place: OwnedSemaphorePermit) -> Admission {
-        let mut phases = server.phases.clone();
-        let cut = async move { reached(&mut phases, Phase::Cut).await };
         server.counters.connections.fetch_add(1, Relaxed);
         server.counters.admitted.fetch_add(1, Relaxed);
-        Admission { caller, cut: Some(cut.boxed()), counters: server.counters.clone(), _place: place }
+        Admission { caller, counters: server.counters.clone(), _place: place }
     }
 }
 
 impl Drop for Admission {
     fn drop(&mut self) {
         self.counters.connections.fetch_sub(1, Relaxed);
-    }
-}
-
-impl Guard for Admission {
-    fn is_cut(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(cut) = &mut self.cut else { return true };
-        let is_cut = cut.poll_unpin(cx) == Poll::Ready(());
-        if is_cut {
-            self.cut = None;
-        }
-        is_cut
     }
 }
 
