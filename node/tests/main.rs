@@ -3,6 +3,7 @@
 mod api_fuzz;
 mod as_code;
 mod audit;
+mod bootstrap;
 mod console;
 mod diagnoses;
 mod end_to_end;

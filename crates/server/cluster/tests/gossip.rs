@@ -154,6 +154,32 @@ async fn one_name_for_all_of_them_is_enough() {
 }
 
 #[tokio::test]
+async fn listed_peers_are_counted_without_this_member_and_without_aliases() {
+    let net = Arc::new(Net::default());
+    let silent = [2, 3, 4].map(|id| UdpSocket::bind(format!("127.0.0.{id}:0")).unwrap());
+    let [second, third, fourth] = silent.each_ref().map(|socket| socket.local_addr().unwrap());
+    let n1 = start(&net, 1, &["n1:9090", "all", "n2", "unknown"], plain);
+    assert_eq!(n1.stats().peers_listed, 3, "each name without an address is a member");
+
+    let ipv6 = SocketAddr::from((std::net::Ipv6Addr::LOCALHOST, second.port()));
+    net.name("n2", &[ipv6, second]);
+    net.name("all", &[n1.local_addr(), second, third, fourth]);
+    until("three addresses and the unknown name count", || n1.stats().peers_listed == 4).await;
+
+    net.name("unknown", &[n1.local_addr()]);
+    until("an alias of this member does not count", || n1.stats().peers_listed == 3).await;
+}
+
+#[tokio::test]
+async fn a_member_that_listens_on_all_addresses_recognizes_itself_among_its_peers() {
+    let net = Arc::new(Net::default());
+    let n1 = start(&net, 1, &["alias"], |options, _| options.bind = ":0".to_owned());
+    assert_eq!(n1.stats().peers_listed, 1);
+    net.name("alias", &[SocketAddr::from(([127, 0, 1, 1], n1.local_addr().port()))]);
+    until("the alias does not count", || n1.stats().peers_listed == 0).await;
+}
+
+#[tokio::test]
 async fn a_member_that_listens_on_all_addresses_is_reached_at_each() {
     let net = Arc::new(Net::default());
     let all = |options: &mut Options, _: &mut About| options.bind = ":0".to_owned();

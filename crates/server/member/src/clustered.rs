@@ -8,7 +8,8 @@
 //! [`leases`] finds the members that make no progress, and [`duties`] gives their work to others.
 //! [`outdated`] deals with a cluster that is too old for a rolling upgrade. [`deliveries`] fails deliveries over to peers,
 //! [`late`] corrects those of a member that has vanished, [`repair`] replaces damaged replicas, and [`compaction`] purges the log.
-//! [`clocks`] keeps this member at the majority's time.
+//! [`clocks`] keeps this member at the majority's time, [`namesakes`] finds members with the same name, and [`clear_text`]
+//! limits unencrypted connections to a rolling upgrade.
 
 mod admin;
 mod backfill;
@@ -16,6 +17,7 @@ mod bootstrap;
 mod checkpoint;
 #[cfg(test)]
 mod checkpoint_tests;
+mod clear_text;
 pub(crate) mod clocks;
 mod compaction;
 pub(crate) mod deliveries;
@@ -32,6 +34,7 @@ mod leadership;
 mod leases;
 mod machine;
 mod membership;
+mod namesakes;
 mod outdated;
 pub(crate) mod peers;
 mod placement;
@@ -62,7 +65,7 @@ use cluster::gossip::{self, Gossip};
 use cluster::network::{Network, Sockets};
 use cluster::raft::{self, Group, Groups};
 use cluster::relay::Relay;
-use cluster::rpc::{Identity, Link, LinkOptions, Names, Security};
+use cluster::rpc::{ClearText, Identity, Link, LinkOptions, Names, Security};
 use cluster::{Carrier, MemberId, Topic};
 use limits::Failure;
 use machine::ControlMachine;
@@ -98,7 +101,9 @@ pub struct Member {
     groups: Groups,
     identity: Identity,
     promise: Promise,
+    namesakes: Mutex<namesakes::Namesakes>,
     network: Arc<dyn Network>,
+    clear_text: ClearText,
     carrier: Arc<Relay>,
     observations: Mutex<health::Observations>,
     duty_leases: Mutex<leases::DutyLeases>,
@@ -174,9 +179,10 @@ impl Member {
         let cluster = host.catalog().cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let name = options.rpc_advertise.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
         let identity = Identity::new(me, name, cluster.clone());
+        let clear_text = ClearText::default();
         let network = match &options.network {
             Some(network) => network.clone(),
-            None => open_sockets(&options, &identity, &uuid, &cluster)?,
+            None => open_sockets(&options, &identity, &uuid, &cluster, clear_text.clone())?,
         };
         let carrier = Arc::new(Relay::new(me, network.carrier()));
 
@@ -210,7 +216,9 @@ impl Member {
             groups,
             identity,
             promise,
+            namesakes: Mutex::default(),
             network,
+            clear_text,
             carrier,
             observations: Mutex::default(),
             duty_leases: Mutex::default(),
@@ -228,6 +236,7 @@ impl Member {
             stopping: AtomicBool::new(false),
             runtime: Mutex::default(),
         });
+        member.limit_clear_text();
         member.listen().await?;
         Ok(member)
     }
@@ -395,8 +404,10 @@ fn open_sockets(
     identity: &Identity,
     uuid: &str,
     cluster: &str,
+    clear_text: ClearText,
 ) -> Result<Arc<dyn Network>, Error> {
     let security = Security::new(Some(&options.secret), options.tls.clone()).map_err(Error::cluster)?;
+    let security = security.with_clear_text(clear_text);
     let link_options = LinkOptions { local_ip: local_ip(&options.rpc_bind), ..LinkOptions::default() };
     let link = Link::new(identity.clone(), security.clone(), link_options);
     let gossip = start_gossip(options, identity.me, uuid, cluster)?;

@@ -31,6 +31,8 @@ pub struct Details {
     pub failing_replicas: BTreeMap<String, BTreeSet<Option<u32>>>,
     /// The names of the members that run with an empty data directory, and have not been admitted yet.
     pub returned_empty: BTreeSet<String>,
+    /// For each name that several running members have, their RPC addresses.
+    pub namesakes: BTreeMap<String, Vec<String>>,
     /// The members that still run while they are being removed.
     pub leaving: BTreeSet<String>,
     /// For each pair of members without a direct link, in sorted order, their relay.

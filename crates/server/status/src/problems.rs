@@ -21,6 +21,7 @@ type Rule = fn(&ClusterStatus, &mut Vec<Problem>);
 
 /// All rules, in the order in which problems of equal severity are shown.
 const RULES: &[Rule] = &[
+    members::namesakes,
     members::uninitialized,
     members::awaited_upgrade,
     isolation::isolated,

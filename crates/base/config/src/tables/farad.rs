@@ -97,11 +97,11 @@ tables! {
         advertise_address "advertise-address": String = "", own;
         /// Seed members to contact first, as host:port; one DNS name may resolve to several.
         peers "peers": Vec<String> = Vec::new(), own, commas;
-        /// Number of members (0 to 99) that must see each other before a new cluster is bootstrapped. With 1,
-        /// a member that reaches no peer for 10 seconds bootstraps its own. With 0, it waits for kapacitorctl
-        /// member add.
+        /// Number of members (0 to 99) that must see each other before a new cluster is bootstrapped, and at least
+        /// a majority of those in peers. 1 means this member and all in peers. With 0, a member only joins an
+        /// existing cluster.
         bootstrap_expect "bootstrap-expect": i64 = 1, own;
-        /// Secret that authenticates members and encrypts gossip. Required: 32 or more random characters,
+        /// Secret that authenticates members and encrypts their traffic. Required: 32 or more random characters,
         /// such as the output of kapacitorctl secret.
         shared_secret "shared-secret": String = "", own, redacted;
         /// Number of shards (1 to 1024), fixed when the data directory is created or restored. 0 keeps the
@@ -142,8 +142,8 @@ tables! {
         /// Address at which other members reach this port. If empty, the host of bind-address (or hostname,
         /// if that has none) with its port.
         advertise_address "advertise-address": String = "", own;
-        /// Enables mutual TLS 1.3; requires ssl-ca, ssl-cert and ssl-key. Changed files are reloaded within
-        /// 10 seconds, or on SIGHUP.
+        /// Uses certificates for TLS between members, instead of a key that is derived from the shared secret;
+        /// requires ssl-ca, ssl-cert and ssl-key. Changed files are reloaded within 10 seconds, or on SIGHUP.
         tls_enabled "tls-enabled": bool = false, own;
         /// Path of the CA certificates that sign the members' certificates (PEM).
         ssl_ca "ssl-ca": String = "", own;

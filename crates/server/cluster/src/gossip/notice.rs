@@ -34,8 +34,8 @@ impl Notice {
             ),
             Reject::Twin => tracing::error!(
                 %from, suppressed, other = detail,
-                "gossip refused: another member has the gossip address or the id of this one; give each its own \
-                 [cluster] advertise-address, and no two the same data directory"
+                "gossip refused: another member has the same name, gossip address or id as this one; give each its own \
+                 hostname, [cluster] advertise-address and data directory"
             ),
             Reject::OtherVersion => tracing::warn!(
                 %from, suppressed, "gossip refused: from another version of the protocol"

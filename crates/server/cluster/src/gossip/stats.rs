@@ -43,6 +43,8 @@ pub struct Stats {
     pub rejoins: u64,
     pub members_alive: u64,
     pub members_down: u64,
+    /// Other members that the configured peers stand for. Updated only until this member belongs to a cluster.
+    pub peers_listed: u64,
 }
 
 #[derive(Default)]
@@ -55,6 +57,7 @@ pub(super) struct Counters {
     pub send_failures: AtomicU64,
     pub resolve_failures: AtomicU64,
     pub rejoins: AtomicU64,
+    pub peers_listed: AtomicU64,
     rejected: [AtomicU64; Reject::COUNT],
 }
 
@@ -96,6 +99,7 @@ impl Counters {
             rejoins: get(&self.rejoins),
             members_alive,
             members_down,
+            peers_listed: get(&self.peers_listed),
         }
     }
 }

@@ -26,6 +26,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+mod listed;
 mod receive;
 mod round;
 mod send;
@@ -112,7 +113,8 @@ fn prepare(
     let inside = runtime.enter();
     let socket = UdpSocket::from_std(socket)?;
     let local = socket.local_addr()?;
-    let (task, results) = Task::new(checked, seal, socket, local, shared);
+    let (mut task, results) = Task::new(checked, seal, socket, local, shared);
+    task.count_listed_peers(Instant::now());
     drop(inside);
     Ok((runtime, task, results))
 }
@@ -270,6 +272,7 @@ impl Task {
             tracing::debug!(name = found.name, %error, "no address found for a gossip peer");
         }
 
+        self.count_listed_peers(now);
         if let Some(at) = self.names.pick(&found.name, now) {
             for datagram in found.held {
                 self.transmit(&datagram, at);

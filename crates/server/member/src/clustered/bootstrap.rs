@@ -75,6 +75,18 @@ impl Member {
         self.control.status().voters.iter().eq([&self.me()])
     }
 
+    /// How many members must see each other before this one bootstraps; 0 if it never does.
+    pub(super) fn members_for_bootstrap(&self) -> usize {
+        let listed = self.network.gossip_stats().peers_listed as usize + 1;
+        match self.options.bootstrap_expect {
+            0 => 0,
+            // This default is also in saved configuration files, so it does not show an intent to bootstrap alone.
+            1 => listed,
+            // Two minorities could each bootstrap a cluster.
+            expected => expected.max(listed / 2 + 1),
+        }
+    }
+
     /// The bootstrapping peer that this member is waiting for.
     fn other_candidate(&self) -> Option<BootstrapCandidate> {
         self.promise.candidate().filter(|candidate| candidate.id != self.me())
@@ -216,7 +228,7 @@ impl Member {
         }
     }
 
-    /// Whether the cluster is new, and a group has fewer voters than both `bootstrap-expect` and its size. The setting says
+    /// Whether the cluster is new, and a group has fewer voters than both the bootstrap needed and its size. That number says
     /// nothing about an older cluster, or one that an operator has shrunk.
     pub(super) fn awaits_initial_voters(&self) -> bool {
         let catalog = self.catalog();
@@ -225,7 +237,7 @@ impl Member {
             return false;
         }
 
-        let expected = self.options.bootstrap_expect;
+        let expected = self.members_for_bootstrap();
         if catalog.members().count() < expected {
             return true;
         }
@@ -249,18 +261,24 @@ impl Member {
             );
         }
 
+        if let Some(name) = self.namesakes.lock().confirmed().keys().next() {
+            return format!(
+                "this member belongs to no cluster yet: several members are called {name}; give each its own hostname"
+            );
+        }
+
         let seen = self.network.seen();
         let alive: Vec<String> =
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.name.clone()).collect();
 
-        let expected = self.options.bootstrap_expect;
+        let expected = self.members_for_bootstrap();
         if expected == 0 && alive.is_empty() {
             return "this member belongs to no cluster yet and does not bootstrap one ([cluster] bootstrap-expect = 0): add it with kapacitorctl member add, run against a member of the cluster".to_owned();
         }
 
         if alive.len() + 1 < expected {
             return format!(
-                "this member belongs to no cluster yet: {} of {expected} members have found each other ({}); start the others, check [cluster] peers and shared-secret",
+                "this member belongs to no cluster yet: {} of {expected} members have found each other ({}); start the others, check [cluster] peers, bootstrap-expect and shared-secret",
                 alive.len() + 1,
                 std::iter::once(self.options.name.clone()).chain(alive).collect::<Vec<_>>().join(", ")
             );

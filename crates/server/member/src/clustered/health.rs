@@ -236,10 +236,12 @@ impl Member {
             (observations.reports.clone(), observations.lost.clone())
         };
 
+        let namesakes = self.namesakes.lock().confirmed();
         let mut details = Details {
             lost_shards,
             stalled: self.catalog().stalled().iter().map(|id| self.uuid_of(*id)).collect(),
             returned_empty: self.returned_empty(),
+            namesakes,
             leaving: self.leaving(),
             awaited_upgrade: self.awaited_upgrade(),
             ..Details::default()
@@ -330,7 +332,7 @@ impl Member {
         }
 
         if !is_isolated && self.awaits_initial_voters() {
-            let expected = self.options.bootstrap_expect;
+            let expected = self.members_for_bootstrap();
             return Some(format!(
                 "the cluster is new, and waits until {expected} of its members vote ([cluster] bootstrap-expect)"
             ));

@@ -49,6 +49,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
         }
 
         member.sample_refusals();
+        member.sample_names();
         if let Some(why) = member.removal_reason().or_else(|| member.replicated().unreadable.get().cloned()) {
             member.shut_down(why);
             return;
@@ -443,7 +444,7 @@ impl Member {
         }
 
         self.check_promise().await?;
-        let expected = self.options.bootstrap_expect;
+        let expected = self.members_for_bootstrap();
         if expected == 0 || members.len() + 1 < expected {
             return Err(Failure::Transient(self.waiting_for()));
         }
@@ -526,7 +527,8 @@ impl Member {
         }
 
         if let Some(namesake) = namesake
-            && self.is_seen(namesake)
+            // Gossip lists only one of two members that advertise the same address, so the last probe counts too.
+            && (self.is_seen(namesake) || self.report_of(namesake).is_some())
         {
             return JoinResponse::NotNow(format!(
                 "another member is called {} and is alive: give each its own hostname",

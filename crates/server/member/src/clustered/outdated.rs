@@ -66,6 +66,8 @@ impl Member {
     /// Why this member accepts no writes, while it is not current.
     pub(super) fn why_not_current(&self) -> String {
         let why = self.awaited_upgrade().or_else(|| self.no_quorum());
+        // A converted server is its own quorum while it waits for its peers.
+        let why = why.or_else(|| self.cluster_id().is_none().then(|| self.waiting_for()));
         why.unwrap_or_else(|| "this member is catching up with the others".to_owned())
     }
 }

@@ -17,7 +17,7 @@ pub struct ClusterOptions {
     pub gossip_advertise: String,
     /// Gossip addresses of seed members, `host:port`.
     pub peers: Vec<String>,
-    /// Members that must see each other before bootstrapping; 0 never bootstraps.
+    /// Members that must see each other before bootstrapping. 1 means all that `peers` lists, and 0 never bootstraps.
     pub bootstrap_expect: usize,
     /// Secret that all members share.
     pub secret: String,

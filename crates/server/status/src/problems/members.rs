@@ -11,6 +11,20 @@ const JOINING_SECONDS_MAX: i64 = 120;
 /// Tolerated clock skew. It exceeds the response time of a slow member.
 const CLOCK_SKEW_MS_MAX: i64 = 5_000;
 
+/// Running members with the same name. An existing cluster keeps working, and admits only one of them.
+pub(super) fn namesakes(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    for (name, addresses) in &status.details.namesakes {
+        let what = format!("the members at {} have the same name, {name}", list(addresses, "and"));
+        let advice =
+            "give each its own hostname (KAPACITOR_HOSTNAME), and restart those that you have renamed";
+        found.push(if status.state == State::Uninitialized {
+            critical(Subject::NoQuorum, what, advice)
+        } else {
+            warning(what, advice)
+        });
+    }
+}
+
 pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state != State::Uninitialized {
         return;
@@ -22,7 +36,7 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
         Subject::NoQuorum,
         format!("{} belongs to no cluster yet; it sees {}", status.member_name, count(others, "other member")),
         format!(
-            "start the members in [cluster] peers until bootstrap-expect of them see each other, or add it through a member of the cluster: kapacitorctl -url http://MEMBER:9092 member add {}",
+            "start the members in [cluster] peers (all, or bootstrap-expect of them if that is a majority), or add it through a member of the cluster: kapacitorctl -url http://MEMBER:9092 member add {}",
             rpc.filter(|address| !address.is_empty()).unwrap_or("HOST:9091")
         ),
     ));

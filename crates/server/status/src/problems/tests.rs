@@ -83,6 +83,11 @@ const ROWS: &[Row] = &[
     (THREE, |status| status.state = State::Standalone, &[]),
     (
         THREE,
+        |status| status.details.namesakes = [("k-b".to_owned(), ids(&["x:9091", "y:9091"]))].into(),
+        &[(false, "the members at x:9091 and y:9091 have the same name, k-b", "its own hostname")],
+    ),
+    (
+        THREE,
         |status| status.members[2].alone = Some(crate::AloneView::default()),
         &[(true, "it is rejoining", "wait until it has backfilled")],
     ),

@@ -76,7 +76,7 @@ impl Rejection {
             }
             Self::TooOld => "clocks differ by minutes: synchronise them on all members (NTP, chrony)",
             Self::Twin => {
-                "two processes are the same member, usually because a data directory was copied: stop one, and start it with an empty data directory"
+                "two members have the same name, gossip address or data directory: give each its own hostname and [cluster] advertise-address, and empty a directory that was copied"
             }
             Self::Secret => {
                 "the caller has a different secret: compare [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) on all members"

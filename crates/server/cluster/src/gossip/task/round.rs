@@ -6,6 +6,7 @@ impl Task {
     pub(super) fn round(&mut self, now: Instant) {
         self.side.tick(now);
         self.greeter.round(now);
+        self.count_listed_peers(now);
         for peer in [&self.peers[..], &self.members].concat() {
             self.greet_peer(&peer, now);
         }
