@@ -11,7 +11,6 @@ use influx::{Credentials, MetaNode};
 use limits::{Failure, MemoryBudget, MemoryPlan, Share};
 use pipeline::nodes::http_post::Endpoint as NodeEndpoint;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -63,10 +62,6 @@ pub fn engine(
     options.isolation = isolation(config, &server, disabled);
 
     let disabled = Services::parse_disabled(disabled)?;
-    if !config.http.auth_enabled {
-        options.exposed_handlers = exposed_handlers(&config.http.bind_address, &disabled);
-    }
-
     options.functions.clone_from(&config.udf.functions);
     options.recordings_dir = config.replay.dir.clone().into();
     options.recordings_bytes_max = config.replay.size_max.0;
@@ -181,19 +176,6 @@ fn isolation(config: &Config, server: &pipeline::Server, disabled: &str) -> Opti
     })
 }
 
-/// The kinds of handlers and nodes with which other machines can reach into this one through the API.
-fn exposed_handlers(bind: &str, disabled: &BTreeSet<String>) -> Vec<String> {
-    let host = bind.rsplit_once(':').map_or(bind, |(host, _)| host).trim_matches(['[', ']']);
-    if host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) {
-        return Vec::new();
-    }
-    ["exec", "log", "sideload"]
-        .map(str::to_owned)
-        .into_iter()
-        .filter(|kind| !disabled.contains(kind))
-        .collect()
-}
-
 /// The certificate of the API; `None` to speak HTTP.
 pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, SettingError> {
     let http = &config.http;
@@ -242,6 +224,7 @@ pub fn auth(config: &Config) -> Result<auth::AuthSettings, SettingError> {
 
     let settings = auth::AuthSettings {
         required: http.auth_enabled,
+        allowed: auth::AllowList::new(&config.farad.allow)?,
         users: http.auth_enabled || auth.enabled,
         bcrypt_cost: u32::try_from(auth.bcrypt_cost).unwrap_or_default(),
         cache_expiration: auth.cache_expiration,
@@ -527,27 +510,7 @@ fn template(what: &str, text: &str, file: &str) -> Result<Option<String>, Settin
 
 #[cfg(test)]
 mod tests {
-    use super::{advertise, exposed_handlers};
-    use handler::Services;
-
-    #[test]
-    fn handlers_are_exposed_unless_the_api_is_on_loopback() {
-        for (bind, disabled, expected) in [
-            (":9092", "", "exec log sideload"),
-            ("0.0.0.0:9092", "exec, log", "sideload"),
-            ("[::]:9092", "exec,log,sideload", ""),
-            ("kapacitor-1:9092", "sideload", "exec log"),
-            ("127.0.0.1:9092", "", ""),
-            ("[::1]:9092", "", ""),
-            ("localhost:9092", "", ""),
-        ] {
-            assert_eq!(
-                exposed_handlers(bind, &Services::parse_disabled(disabled).unwrap()).join(" "),
-                expected,
-                "{bind} {disabled}"
-            );
-        }
-    }
+    use super::advertise;
 
     #[test]
     fn addresses_for_others() {

@@ -122,6 +122,7 @@ async fn serve(
     let has_certificates = config.cluster.enabled && config.rpc.tls_enabled;
     let tls = options::tls(config)?;
     let auth = options::auth(config)?;
+    http_client::allow_link_local(auth.allowed.destinations.clone());
     let api_tls = tls.clone();
 
     let reload = move || match reloaded.get().and_then(Weak::upgrade) {
@@ -228,11 +229,6 @@ async fn serve(
     ));
 
     tracing::info!(address = config.http.bind_address, version = VERSION, "listening");
-    let exposed_handlers = &engine.options().exposed_handlers;
-    if !exposed_handlers.is_empty() {
-        let problem = engine::status::problems::access::open_api("this server", exposed_handlers);
-        tracing::warn!(advice = problem.advice, "{}", problem.what);
-    }
 
     let (signal, end) = tokio::select! {
         signal = stop_signals.next() => (signal, Ok(End::Stop)),

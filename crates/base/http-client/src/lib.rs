@@ -30,6 +30,9 @@ const AGENT: &str = concat!("Farad/", env!("CARGO_PKG_VERSION"));
 /// The longest wait that a receiver may ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
+/// The header of every outgoing request. By it, Farad's API tells a local client from a task or handler that calls the API.
+pub const OUTBOUND: header::HeaderName = header::HeaderName::from_static("x-farad-outbound");
+
 const REDIRECTS_MAX: usize = 10;
 
 /// Makes a client whose requests fail when the server is silent for `silence_max`. The error names the file that
@@ -72,6 +75,7 @@ fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     let mut builder = Client::builder()
         .user_agent(AGENT)
+        .default_headers(header::HeaderMap::from_iter([(OUTBOUND, header::HeaderValue::from_static("1"))]))
         // Names of headers as Kapacitor writes them: simple receivers compare them letter by letter.
         .http1_title_case_headers()
         .redirect(redirects)

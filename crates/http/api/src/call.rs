@@ -2,6 +2,7 @@
 
 mod body;
 
+use crate::host_access::Locality;
 use crate::operations::Actor;
 use crate::query;
 use crate::reply::Reply;
@@ -49,7 +50,9 @@ impl Call {
     /// The actor that performs the request's operation.
     pub fn into_actor(self) -> Actor {
         let user = self.user().cloned();
-        Actor::new(self.server, user, self.memory)
+        let settings = &self.server.settings;
+        let locality = Locality::of(&self.parts, self.address(), &settings.auth, &settings.origins);
+        Actor::new(self.server, user, locality, self.memory)
     }
 
     /// The sender, for group commit. A proxy's connections are shared, so only the address that it forwards counts. That need

@@ -17,6 +17,9 @@ pub enum ApiError {
     NotFound(String),
     #[error("config override service is not enabled")]
     OverridesDisabled,
+    /// The request needs a local client or authentication. The text names the remedies.
+    #[error("{0}")]
+    NotLocal(String),
     #[error(transparent)]
     Auth(#[from] AuthError),
     #[error(transparent)]
@@ -53,7 +56,7 @@ impl From<ApiError> for Reply {
             ApiError::Auth(error) => return error.into(),
             ApiError::Invalid(_) | ApiError::InvalidJson(_) => StatusCode::BAD_REQUEST,
             ApiError::NotFound(_) => StatusCode::NOT_FOUND,
-            ApiError::OverridesDisabled => StatusCode::FORBIDDEN,
+            ApiError::OverridesDisabled | ApiError::NotLocal(_) => StatusCode::FORBIDDEN,
             ApiError::Engine(cause) | ApiError::Handler { cause, .. } => status_of(&cause),
         };
         let reply = Reply::error(status, &text);

@@ -17,6 +17,7 @@ mod go_json;
 pub mod guard;
 pub mod handler_request;
 mod health;
+mod host_access;
 pub mod json;
 mod json_patch;
 mod listen;

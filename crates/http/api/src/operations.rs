@@ -1,6 +1,8 @@
-//! The changes that both a route and a console form can make. Each checks the permission of its route.
+//! The changes that both a route and a console form can make. Each checks the permission of its route, and
+//! whether the client may use the server's programs and files.
 
 mod handlers;
+mod host_access;
 mod on_call;
 mod tasks;
 
@@ -9,6 +11,7 @@ pub use on_call::{ACKNOWLEDGE, SILENCES};
 pub(crate) use tasks::detached;
 
 use crate::error::ApiError;
+use crate::host_access::Locality;
 use crate::state::Server;
 use auth::AuthError;
 use catalog::User;
@@ -24,13 +27,19 @@ use std::sync::Arc;
 pub struct Actor {
     pub server: Arc<Server>,
     pub user: Option<Arc<User>>,
+    locality: Locality,
     /// The memory of the request, held until a change that outlives its client has ended.
     _memory: Arc<Reservation>,
 }
 
 impl Actor {
-    pub(crate) fn new(server: Arc<Server>, user: Option<Arc<User>>, memory: Reservation) -> Actor {
-        Actor { server, user, _memory: Arc::new(memory) }
+    pub(crate) fn new(
+        server: Arc<Server>,
+        user: Option<Arc<User>>,
+        locality: Locality,
+        memory: Reservation,
+    ) -> Actor {
+        Actor { server, user, locality, _memory: Arc::new(memory) }
     }
 
     fn engine(&self) -> &Engine {
@@ -59,6 +68,7 @@ impl Actor {
         if self.engine().catalog().routes().is_some() {
             return Err(ApiError::invalid("a routing tree exists already"));
         }
+        self.admit_routes(&document)?;
         self.engine().set_routes(document, false).await?;
         Ok(())
     }
@@ -73,7 +83,8 @@ impl Actor {
         let below = element.map(|element| format!("/{element}")).unwrap_or_default();
         self.authorize(&Method::POST, &format!("/config/{section}{below}"))?;
         let engine = self.engine();
-        engine.overridden_config().ok_or(ApiError::OverridesDisabled)?;
+        let current = engine.overridden_config().ok_or(ApiError::OverridesDisabled)?;
+        self.admit_config_change(&current, section, element, &change)?;
         let unusable = engine.override_config(section, element, change).await?;
         let problems = unusable.iter().map(|service| services::unusable("this server", service).what);
         let posts = if section == "httppost" { engine.posts_to_nowhere() } else { Vec::new() };

@@ -41,6 +41,13 @@ impl Origins {
         is_own || HeaderValue::from_str(url.trim_end_matches('/')).is_ok_and(|origin| self.allow(&origin))
     }
 
+    /// Whether the operator controls the name: it is an address, `localhost`, or in the configuration.
+    pub(crate) fn is_own_name(&self, host: &str) -> bool {
+        let mut allowed = self.allowed.iter().filter_map(|origin| origin.parse::<Uri>().ok());
+        self.is_known(host)
+            || allowed.any(|origin| origin.host().is_some_and(|name| name.eq_ignore_ascii_case(host)))
+    }
+
     /// The reason to refuse a request, if there is one. Only browsers send `Origin`.
     pub fn refuse(&self, method: &Method, headers: &HeaderMap) -> Option<String> {
         if method.is_safe() {

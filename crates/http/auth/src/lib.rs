@@ -1,5 +1,6 @@
 //! Users, passwords, permissions, tokens, sessions and single sign-on. `api` applies them to requests.
 
+mod allow_list;
 mod authenticator;
 mod client;
 mod enterprise;
@@ -13,6 +14,7 @@ mod session;
 mod settings;
 mod token;
 
+pub use allow_list::AllowList;
 pub use authenticator::Authenticator;
 pub use client::Client;
 pub use enterprise::Enterprise;

@@ -1,5 +1,6 @@
 //! How users are authenticated.
 
+use crate::allow_list::AllowList;
 use crate::enterprise::Enterprise;
 use crate::groups::Groups;
 use crate::oidc::Oidc;
@@ -7,11 +8,13 @@ use crate::proxy::TrustedProxy;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// `[auth]` and `[http] auth-enabled` of the configuration.
+/// `[auth]`, `[http] auth-enabled` and `[farad] allow` of the configuration.
 #[derive(Clone, Debug, Default)]
 pub struct AuthSettings {
     /// Requests need credentials.
     pub required: bool,
+    /// The exceptions for clients that are not local, while requests need no credentials.
+    pub allowed: AllowList,
     /// There are routes for users.
     pub users: bool,
     /// 4 to 31.

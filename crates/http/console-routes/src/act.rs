@@ -41,7 +41,7 @@ impl Submission {
         };
 
         actor.authorize(&Method::POST, "/tasks")?;
-        self.server.engine.check_task(task(), &BTreeMap::new()).await?;
+        actor.check_task(task(), &BTreeMap::new()).await?;
         actor.create_task(task()).await.map(drop)
     }
 

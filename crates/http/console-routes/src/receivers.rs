@@ -130,6 +130,7 @@ async fn test(submission: &Submission, entry: &Entry) -> Result<Result<(), Strin
     submission.actor.authorize(&Method::POST, &path)?;
     match &entry.target {
         Target::Handler { topic, handler } => {
+            submission.actor.admit_handler(&handler.spec)?;
             Ok(submission.server.engine.test_handler(topic, &handler.spec).await)
         }
         Target::Service(service) => Ok(service.test(&submission.server.engine).await),

@@ -100,6 +100,19 @@ fn long_enough(chosen: Choice, needed: Duration) -> Choice {
 }
 
 impl Submission {
+    /// Checks both scripts: the form supplies the variables with which the saved script of a template runs.
+    async fn admit_trial(&self, task: &Task, saved: Option<&Task>, script: &str) -> Result<(), String> {
+        may_try(&self.server, &self.request)?;
+        let admitted = async {
+            self.actor.admit_trial(&task.id, script, &task.vars).await?;
+            match saved {
+                Some(saved) => self.actor.admit_trial(&saved.id, &saved.script, &saved.vars).await,
+                None => Ok(()),
+            }
+        };
+        admitted.await.map_err(|refusal| refusal.to_string())
+    }
+
     /// Runs a script over the data that the form names, and the saved task if there is one. `task` has the script's
     /// variables and databases.
     pub async fn try_script(&self, task: &Task, saved: Option<&Task>, script: &str) -> TrialResult {
@@ -123,7 +136,7 @@ impl Submission {
         };
 
         let requester = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
-        let outcome = match may_try(server, &self.request) {
+        let outcome = match self.admit_trial(task, saved, script).await {
             Ok(()) => {
                 let tried = server.jobs.try_script(&requester, task, saved, script, &data).await;
                 tried.map_err(|error| error.to_string())

@@ -68,7 +68,7 @@ pub use shard::{clock, definition};
 pub use stalls::Arrival;
 pub use stats::QueuedBytes;
 pub use status;
-pub use tasks::{NewTask, ReloadSummary, TaskChange, TaskView};
+pub use tasks::{NewTask, ReloadSummary, TaskChange, TaskView, TemplateEdit};
 pub use trial::Cutover;
 pub use users::SUBSCRIBER;
 pub use write::{Write, WriteReceipt};

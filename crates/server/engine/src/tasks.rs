@@ -18,6 +18,7 @@ pub use diagnosis::{Writes, misplaced_sources};
 use limits::Failure;
 pub use reload::ReloadSummary;
 use replay::{specs, topics};
+pub use templates::TemplateEdit;
 pub use view::TaskView;
 pub use view::node_counters_of;
 

@@ -1,7 +1,7 @@
 //! Tasks that have their script from a template.
 
 use catalog::{Command, Status, Template, TemplateTask, TemplateUpdate, Var, VarKind};
-use engine::{NewTask, TaskChange, TaskError};
+use engine::{NewTask, TaskChange, TaskError, TemplateEdit};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use test_engine::{Member, until};
@@ -41,7 +41,11 @@ async fn three(member: &Member) {
 }
 
 async fn update(member: &Member, script: &str) -> Result<(), TaskError> {
-    member.engine.update_template("t", None, Some(script.to_owned())).await.map(drop)
+    member
+        .engine
+        .update_template("t", TemplateEdit { script: Some(script.to_owned()), ..Default::default() })
+        .await
+        .map(drop)
 }
 
 /// The count that an endpoint shows.
@@ -99,7 +103,11 @@ async fn a_new_script_reaches_all_tasks_and_unchanged_nodes_continue() {
     member.write("m,host=a v=6 3\n").await;
     assert_eq!(count(&member, "c", "above").await, -1, "the sum of both variables is the limit");
 
-    member.engine.update_template("t", Some("u".into()), None).await.expect("the id is free");
+    member
+        .engine
+        .update_template("t", TemplateEdit { new_id: Some("u".into()), ..Default::default() })
+        .await
+        .expect("the id is free");
     assert_eq!(count(&member, "a", "all").await, 3, "a new id restarts nothing");
     member.engine.delete_template("u").await.expect("it is deleted");
     let orphan = member.engine.task("a").await.expect("it stays").task;

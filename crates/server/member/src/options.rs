@@ -97,8 +97,6 @@ pub struct Options {
     pub configure: ServiceFactory,
     /// The user-defined functions, by name.
     pub functions: BTreeMap<String, udf::Function>,
-    /// The handler and node kinds that give remote API clients access to this machine.
-    pub exposed_handlers: Vec<String>,
 }
 
 /// Builds the options of an engine with a different data directory.
@@ -244,7 +242,6 @@ impl Options {
             stores: effects::prometheus::Stores::default(),
             configure: ServiceFactory::new(only_handlers),
             functions: BTreeMap::new(),
-            exposed_handlers: Vec::new(),
         }
     }
 }

@@ -437,7 +437,6 @@ impl Membership for Standalone {
             name: server.hostname.clone(),
             roles: vec!["worker".to_owned()],
             status: MemberStatus::Alive,
-            exposed_handlers: options.exposed_handlers.clone(),
             influxdb: self.host.effects.influx_views(),
             unusable_services: self.host.unusable_services(),
             this: true,

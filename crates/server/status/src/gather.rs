@@ -47,7 +47,6 @@ fn record_response(merged: &mut ClusterStatus, id: &str, response: Option<&Clust
             member.clock_ahead_ms = Some(response.time_ms.saturating_sub(local_time_ms));
             if let Some(reported) = response.members.iter().find(|member| member.this) {
                 member.version.clone_from(&reported.version);
-                member.exposed_handlers.clone_from(&reported.exposed_handlers);
                 member.influxdb.clone_from(&reported.influxdb);
                 member.unusable_services.clone_from(&reported.unusable_services);
                 member.alone.clone_from(&reported.alone);

@@ -168,8 +168,7 @@ pub struct MemberView {
     pub silent: bool,
     /// Milliseconds by which its clock is ahead of the reporting member's clock.
     pub clock_ahead_ms: Option<i64>,
-    /// The kinds among `exec`, `log` and `sideload` with which other machines can reach into this one, because its
-    /// API is open to them and asks for no password.
+    /// Always empty. The field keeps its place in the messages of cluster version 5.
     pub exposed_handlers: Vec<String>,
     /// The InfluxDBs of its configuration.
     pub influxdb: Vec<InfluxView>,

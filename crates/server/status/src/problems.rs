@@ -1,6 +1,5 @@
 //! Rules that find problems in the status of a cluster, and advise operators how to solve them.
 
-pub mod access;
 pub mod capacity;
 pub mod format;
 mod groups;
@@ -50,7 +49,6 @@ const RULES: &[Rule] = &[
     traffic::rpc,
     influxdb::waiting,
     services::services,
-    access::open,
 ];
 
 impl ClusterStatus {
@@ -70,13 +68,12 @@ impl ClusterStatus {
     }
 }
 
-/// Finds the problems, most severe first. Only the InfluxDB, alert service and API access rules apply to a standalone server.
+/// Finds the problems, most severe first. Only the InfluxDB and alert service rules apply to a standalone server.
 pub fn problems(status: &ClusterStatus) -> Vec<Problem> {
     let mut found = Vec::new();
     if status.state == State::Standalone {
         influxdb::waiting(status, &mut found);
         services::services(status, &mut found);
-        access::open(status, &mut found);
         return found;
     }
 

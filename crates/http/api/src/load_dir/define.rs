@@ -11,7 +11,7 @@ use alert_types::{HandlerSpec, SilenceSpec};
 use catalog::tables::Table;
 use catalog::{Definition, Status, Var};
 use config::load_dir::{File, Format, Kind};
-use engine::{Engine, NewTask, TaskChange, TaskError};
+use engine::{Engine, NewTask, TaskChange, TaskError, TemplateEdit};
 use files::Document;
 use handler::Secrets;
 use jobs::Jobs;
@@ -143,9 +143,9 @@ impl Content {
                     None => engine.create_template(id.to_string(), script).await.map(drop),
                     Some(before) if before.script == script => Ok(()),
                     Some(_) => {
-                        let none = BTreeMap::new();
-                        let vars = vars.get(&*id).unwrap_or(&none);
-                        engine.update_template_with_vars(&id, None, Some(script), vars).await.map(drop)
+                        let vars = vars.get(&*id).cloned().unwrap_or_default();
+                        let edit = TemplateEdit { script: Some(script), vars, ..TemplateEdit::default() };
+                        engine.update_template(&id, edit).await.map(drop)
                     }
                 }
             }

@@ -18,6 +18,7 @@ impl Actor {
     ) -> Result<Vec<String>, ApiError> {
         self.authorize(&Method::POST, &format!("/alerts/topics/{topic}/handlers"))?;
         check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
+        self.admit_handler(&handler.spec)?;
         let defined = self.engine().define_handler(topic, handler.spec.clone()).await;
         defined.map_err(|cause| ApiError::Handler { action: "create", cause })?;
         Ok(handler.log_warnings(self.engine(), topic))
@@ -32,6 +33,7 @@ impl Actor {
     ) -> Result<Vec<String>, ApiError> {
         self.authorize(&Method::PUT, &format!("/alerts/topics/{topic}/handlers/{id}"))?;
         check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
+        self.admit_handler_change(topic, id, &handler.spec)?;
         let replaced = self.engine().replace_handler(topic, id, handler.spec.clone()).await;
         replaced.map_err(|cause| ApiError::Handler { action: "update", cause })?;
         Ok(handler.log_warnings(self.engine(), topic))

@@ -5,20 +5,44 @@ use crate::error::ApiError;
 use crate::task_request::given;
 use api_types::NewTemplate;
 use catalog::{Task, Template};
-use engine::{Engine, NewTask, ReloadSummary, TaskChange, TaskError};
+use engine::{Engine, NewTask, ReloadSummary, TaskChange, TaskError, TemplateEdit};
 use http::Method;
 use model::Name;
 use prometheus_rules::RuleFile;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Actor {
-    pub async fn create_task(&self, new: NewTask) -> Result<Arc<Task>, ApiError> {
+    pub async fn create_task(&self, mut new: NewTask) -> Result<Arc<Task>, ApiError> {
         self.authorize(&Method::POST, "/tasks")?;
+        self.admit_task(&mut new, None).await?;
         let actor = self.clone();
         self.detached(async move { actor.engine().create_task(new).await }).await
     }
 
-    pub async fn update_task(&self, id: &str, change: TaskChange) -> Result<Arc<Task>, ApiError> {
+    /// Checks a task without defining it, and returns its warnings. `templates` has the scripts of templates that are about
+    /// to change. The check reads the task's sources.
+    pub async fn check_task(
+        &self,
+        mut new: NewTask,
+        templates: &BTreeMap<String, String>,
+    ) -> Result<Vec<String>, ApiError> {
+        if let Some(template) = &new.template_id {
+            new.script = match templates.get(template) {
+                Some(script) => script.clone(),
+                None => self.template_script(template)?,
+            };
+        }
+
+        let stored = self.engine().stored_task(&new.id).ok();
+        self.admit_task(&mut new, stored.as_deref()).await?;
+
+        // The engine gets the script that was admitted, even if the template has changed since.
+        let template = new.template_id.clone().map(|id| (id, new.script.clone()));
+        Ok(self.engine().check_task(new, &template.into_iter().collect()).await?)
+    }
+
+    pub async fn update_task(&self, id: &str, mut change: TaskChange) -> Result<Arc<Task>, ApiError> {
         self.authorize(&Method::PATCH, &format!("/tasks/{id}"))?;
         let exists = |id: &str| self.engine().catalog().task(id).is_some();
         if !exists(id) {
@@ -31,6 +55,7 @@ impl Actor {
             ));
         }
 
+        self.admit_task_change(id, &mut change).await?;
         let actor = self.clone();
         let id = id.to_owned();
         self.detached(async move { actor.engine().update_task(&id, change).await }).await
@@ -68,8 +93,20 @@ impl Actor {
         NewTemplate { id, script }: NewTemplate,
     ) -> Result<Arc<Template>, ApiError> {
         self.authorize(&Method::POST, "/templates")?;
+        self.admit_new_template(&script).await?;
         let actor = self.clone();
         self.detached(async move { actor.engine().create_template(id, script).await }).await
+    }
+
+    /// Checks a template without defining it, with its tasks but those in `changing`.
+    pub(crate) async fn check_template(
+        &self,
+        id: &str,
+        script: &str,
+        changing: &[String],
+    ) -> Result<(), ApiError> {
+        self.admit_template(id, script, changing).await?;
+        Ok(self.engine().check_template(id, script, changing).await?)
     }
 
     /// Also returns the tasks that were reloaded.
@@ -90,11 +127,16 @@ impl Actor {
             ));
         }
 
+        let script = given(change.script);
+        let checked = match &script {
+            Some(script) => self.admit_template(id, script, &[]).await?,
+            None => None,
+        };
+
+        let edit = TemplateEdit { new_id: given(change.id), script, checked, ..TemplateEdit::default() };
         let actor = self.clone();
         let id = id.to_owned();
-        let new_id = given(change.id);
-        let script = given(change.script);
-        self.detached(async move { actor.engine().update_template(&id, new_id, script).await }).await
+        self.detached(async move { actor.engine().update_template(&id, edit).await }).await
     }
 
     async fn detached<T: Send + 'static>(

@@ -13,7 +13,12 @@ use std::sync::Arc;
 const WHOLE_BYTES_MAX: usize = 4 << 20;
 
 pub async fn show(call: Call) -> Reply {
-    let Some(mut backup) = call.server.engine.backup().await else {
+    let actor = call.into_actor();
+    if let Err(refusal) = actor.admit_backup() {
+        return refusal.into();
+    }
+
+    let Some(mut backup) = actor.server.engine.backup().await else {
         let text = "another backup is being written: wait until it is done";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(10);
     };

@@ -10,14 +10,15 @@ use crate::operations::Actor;
 use crate::reply::Reply;
 use crate::task_request::new_task;
 use api_types::{Refusal, Refusals, Warning};
-use engine::{Engine, TaskError};
+use engine::TaskError;
 use http::Method;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let body = call.read_object().await?;
-    let engine = &call.server.engine;
+    let actor = call.into_actor();
+    let engine = &actor.server.engine;
     let mut templates = BTreeMap::new();
     let mut refused = Vec::new();
     let mut warnings = Vec::new();
@@ -38,13 +39,13 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let tasks = list(&body, "tasks")?;
     let ids = tasks.iter().map(|task| text(task, "id")).collect::<Result<Vec<_>, _>>()?;
     for (id, script) in &templates {
-        let checked = engine.check_template(id, script, &ids).await.map(|()| Vec::new());
+        let checked = actor.check_template(id, script, &ids).await.map(|()| Vec::new());
         note("template", id, verdict(checked)?);
     }
 
     for (task, id) in tasks.iter().zip(&ids) {
         let checked = match go_json::parse(task).and_then(new_task) {
-            Ok(task) => verdict(engine.check_task(task, &templates).await)?,
+            Ok(task) => verdict(actor.check_task(task, &templates).await)?,
             Err(error) => Err(error.to_string()),
         };
         note("task", id, checked);
@@ -53,14 +54,14 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let mut changed_handlers = Vec::new();
     for handler in list(&body, "handlers")? {
         let id = format!("{}/{}", text(handler, "topic")?, text(handler, "id")?);
-        let checked = engine.check_script(|| check_handler(engine, handler)).await?;
+        let checked = engine.check_script(|| check_handler(&actor, handler)).await?;
         if checked.as_ref().is_ok_and(|checked| checked.is_changed) {
             changed_handlers.push(id.clone());
         }
         note("handler", &id, checked.map(|checked| checked.warnings));
     }
 
-    let changed_settings = changed_settings(&call.into_actor(), list(&body, "settings")?)?;
+    let changed_settings = changed_settings(&actor, list(&body, "settings")?)?;
     Ok(Reply::object(Refusals { refused, warnings, changed_handlers, changed_settings }))
 }
 
@@ -83,9 +84,9 @@ fn changed_settings(actor: &Actor, settings: &[Value]) -> Result<Vec<String>, Ap
 }
 
 /// Returns the warnings or the error of a definition. The outer error is the response if the server is too busy to check.
-fn verdict(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>, String>, Reply> {
+fn verdict(checked: Result<Vec<String>, ApiError>) -> Result<Result<Vec<String>, String>, Reply> {
     match checked {
-        Err(error @ TaskError::Unavailable(_)) => Err(Reply::from(error)),
+        Err(error @ ApiError::Engine(TaskError::Unavailable(_))) => Err(Reply::from(error)),
         checked => Ok(checked.map_err(|error| error.to_string())),
     }
 }
@@ -96,7 +97,8 @@ struct CheckedHandler {
     is_changed: bool,
 }
 
-fn check_handler(engine: &Engine, given: &Value) -> Result<CheckedHandler, String> {
+fn check_handler(actor: &Actor, given: &Value) -> Result<CheckedHandler, String> {
+    let engine = &actor.server.engine;
     let handler_request::HandlerRequest { mut spec, topic, ignored } = handler_request::read(given)?;
     handler_request::check_names(&topic, &spec)?;
     let mut is_changed = false;
@@ -104,6 +106,7 @@ fn check_handler(engine: &Engine, given: &Value) -> Result<CheckedHandler, Strin
         handler::restore_secrets(&mut spec, &before);
         is_changed = spec.options != before.options;
     }
+    actor.admit_handler_change(&topic, &spec.id, &spec).map_err(|error| error.to_string())?;
     engine.check_handler(&topic, &spec).map_err(|error| error.to_string())?;
     Ok(CheckedHandler { warnings: [ignored, engine.handler_warnings(&spec)].concat(), is_changed })
 }

@@ -103,7 +103,15 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
 }
 
 async fn begin(call: Call, new: NewReplay) -> Result<Reply, Reply> {
-    let jobs = call.server.jobs.clone();
+    let actor = call.into_actor();
+    let engine = &actor.server.engine;
+    if new.executes
+        && let Ok(task) = engine.stored_task(&new.task)
+    {
+        actor.admit_executing_replay(&task).await?;
+    }
+
+    let jobs = actor.server.jobs.clone();
     let begun = async move {
         match jobs.replay(new).await {
             Err(TaskError::NoTask) => Ok(None),
@@ -111,7 +119,7 @@ async fn begin(call: Call, new: NewReplay) -> Result<Reply, Reply> {
         }
     };
     let no_task = || Reply::error(StatusCode::NOT_FOUND, "task load: no task exists");
-    Ok(whole(&detached(&call.server.engine, begun).await?.ok_or_else(no_task)?, StatusCode::CREATED))
+    Ok(whole(&detached(engine, begun).await?.ok_or_else(no_task)?, StatusCode::CREATED))
 }
 
 fn is_real(clock: &str) -> Result<bool, Reply> {

@@ -37,7 +37,10 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
             "must provide config, the content of alertmanager.yml as a JSON object",
         ));
     }
-    let applied = call.server.engine.set_routes(config, dry_run).await?;
+
+    let actor = call.into_actor();
+    actor.admit_routes(&config)?;
+    let applied = actor.server.engine.set_routes(config, dry_run).await?;
     let notice = applied.notice.map(str::to_owned);
     Ok(Reply::object(AppliedRoutes { changed: applied.differs, warnings: applied.warnings, notice }))
 }

@@ -42,7 +42,7 @@ pub struct TaskChange {
 
 impl TaskChange {
     /// Whether it changes the task's behaviour.
-    fn redefines(&self) -> bool {
+    pub fn redefines(&self) -> bool {
         self.template_id.is_some() || self.script.is_some() || self.vars.is_some() || self.dbrps.is_some()
     }
 }

@@ -25,6 +25,19 @@ struct Restart {
     now: Arc<Task>,
 }
 
+/// A change of a template.
+#[derive(Default)]
+pub struct TemplateEdit {
+    pub new_id: Option<String>,
+    pub script: Option<String>,
+    /// These tasks get their variables together with the new script, so the old script need not work with them, nor the new
+    /// one with the old variables.
+    pub vars: BTreeMap<String, BTreeMap<String, Var>>,
+    /// The tasks with which the caller has checked the script. The change fails if the template has gained a task since, or
+    /// a task has other variables.
+    pub checked: Option<Vec<Arc<catalog::Task>>>,
+}
+
 impl Engine {
     /// Defines a template. If the id is empty, the server generates one.
     pub async fn create_template(&self, id: String, script: String) -> Result<Arc<Template>, TaskError> {
@@ -65,20 +78,7 @@ impl Engine {
     pub async fn update_template(
         &self,
         id: &str,
-        new_id: Option<String>,
-        script: Option<String>,
-    ) -> Result<(Arc<Template>, Vec<(Name, ReloadSummary)>), TaskError> {
-        self.update_template_with_vars(id, new_id, script, &BTreeMap::new()).await
-    }
-
-    /// Like [`Self::update_template`]. The tasks in `vars` get these variables together with the new script, so the old
-    /// script need not work with them, nor the new one with the old variables.
-    pub async fn update_template_with_vars(
-        &self,
-        id: &str,
-        new_id: Option<String>,
-        script: Option<String>,
-        vars: &BTreeMap<String, BTreeMap<String, Var>>,
+        TemplateEdit { new_id, script, vars, checked }: TemplateEdit,
     ) -> Result<(Arc<Template>, Vec<(Name, ReloadSummary)>), TaskError> {
         self.ready().await.map_err(TaskError::unavailable)?;
         let _guard = self.changing.lock().await;
@@ -117,6 +117,12 @@ impl Engine {
             }
 
             tasks.push(TemplateTask { id: task.id.clone(), modified: task.modified, start });
+        }
+
+        if let Some(checked) = &checked
+            && script != before.script
+        {
+            require_checked(&stored, checked)?;
         }
 
         self.reject_cycles(restarts.iter().map(|restart| &restart.now))?;
@@ -204,6 +210,16 @@ fn check(script: &str, functions: &Functions) -> Result<ScriptInfo, TaskError> {
     Ok(ScriptInfo::of(compile_template(script, functions)?))
 }
 
+fn require_checked(tasks: &[Arc<catalog::Task>], checked: &[Arc<catalog::Task>]) -> Result<(), TaskError> {
+    let checked: BTreeMap<&Name, _> = checked.iter().map(|task| (&task.id, &task.vars)).collect();
+    match tasks.iter().find(|task| checked.get(&task.id) != Some(&&task.vars)) {
+        Some(task) => {
+            Err(TaskError::Unavailable(format!("task {} has changed meanwhile: try again", task.id)))
+        }
+        None => Ok(()),
+    }
+}
+
 fn check_id(id: &str) -> Result<(), TaskError> {
     alert_types::check_new_name(id).map_err(TaskError::invalid)
 }
@@ -239,9 +255,34 @@ mod tests {
 
         // Another member has read this, and starts it after the change.
         let before = engine.create_task(new).await.unwrap();
-        engine.update_template("t", None, Some(script("httpOut('n')"))).await.unwrap();
+        engine
+            .update_template("t", TemplateEdit { script: Some(script("httpOut('n')")), ..Default::default() })
+            .await
+            .unwrap();
         engine.start_task(&before, PreviousRun::Nothing).await.unwrap();
         assert!(engine.endpoint("a", "n").await.is_some());
+        engine.stop(Duration::from_secs(20)).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_checked_update_fails_if_the_template_has_gained_a_task() {
+        let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::open(dir.path()).unwrap();
+        let engine =
+            tokio::task::block_in_place(|| Engine::open(Options::new(dir.path()), data_dir)).unwrap();
+        let script = |end: &str| format!("dbrp \"db\".\"rp\"\nstream|from()|{end}");
+        engine.create_template("t".into(), script("log()")).await.unwrap();
+        let new = NewTask { id: "a".into(), template_id: Some("t".into()), ..NewTask::default() };
+        let task = engine.create_task(new).await.unwrap();
+
+        let edit = |checked| TemplateEdit {
+            script: Some(script("httpOut('n')")),
+            checked: Some(checked),
+            ..Default::default()
+        };
+        let refused = engine.update_template("t", edit(Vec::new())).await;
+        assert!(matches!(refused, Err(TaskError::Unavailable(_))));
+        engine.update_template("t", edit(vec![task])).await.unwrap();
         engine.stop(Duration::from_secs(20)).await;
     }
 }

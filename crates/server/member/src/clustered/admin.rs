@@ -123,7 +123,6 @@ impl Member {
         let returned_empty = self.returned_empty();
         let catalog = self.catalog();
         let seen = self.network.seen();
-        let exposed_handlers = &self.host.options.exposed_handlers;
         let quorum = self.control.status().confirmed_leader().is_some();
         let own_start = self.clock().now() / NANOS - self.age().as_secs().cast_signed();
 
@@ -150,7 +149,6 @@ impl Member {
             .collect();
 
         if let Some(itself) = views.iter_mut().find(|view| view.this) {
-            itself.exposed_handlers.clone_from(exposed_handlers);
             itself.influxdb = self.host.effects.influx_views();
             itself.unusable_services = unusable_services;
             itself.alone.clone_from(&self.host.isolation.lock());
@@ -178,7 +176,6 @@ impl Member {
         if catalog.member(self.me()).is_none() {
             views.push(MemberView {
                 status: MemberStatus::Joining,
-                exposed_handlers: exposed_handlers.clone(),
                 ..self.member_view(&self.catalog_entry())
             });
         }

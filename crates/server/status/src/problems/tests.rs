@@ -95,26 +95,6 @@ const ROWS: &[Row] = &[
         &["a"],
         |status| {
             status.state = State::Standalone;
-            status.members[0].exposed_handlers = ids(&["exec", "log", "sideload"]);
-        },
-        &[(
-            false,
-            "anyone who can reach the API of k-a can run programs, write files and read files there",
-            "-disable-handlers exec,log,sideload",
-        )],
-    ),
-    (
-        THREE,
-        |status| {
-            status.members[0].exposed_handlers = ids(&["log"]);
-            status.members[2].exposed_handlers = ids(&["log"]);
-        },
-        &[(false, "the API of k-a and k-c can write files there", "-disable-handlers log")],
-    ),
-    (
-        &["a"],
-        |status| {
-            status.state = State::Standalone;
             status.members[0].influxdb = vec![influxdb("main", 7, 59), influxdb("other", 1, 60)];
         },
         &[(

@@ -163,6 +163,11 @@ pub struct AlertRule {
 }
 
 impl Alert {
+    /// The handlers that the script attaches to the node.
+    pub fn inline_handlers(&self) -> impl Iterator<Item = InlineHandler> {
+        self.handlers.iter().map(ScriptHandler::definition)
+    }
+
     pub(crate) fn of_rule(rule: AlertRule) -> Alert {
         Alert { rule: Some(rule), ..Alert::default() }
     }
@@ -301,7 +306,7 @@ impl Alert {
     fn topics(&self, cx: &Build<'_>) -> AlertTopics {
         let Build { server, task, name: node, .. } = *cx;
         let anonymous = format!("{}:{task}:{node}", server.task_master);
-        let mut handlers: Vec<InlineHandler> = self.handlers.iter().map(ScriptHandler::definition).collect();
+        let mut handlers: Vec<InlineHandler> = self.inline_handlers().collect();
 
         // The routing tree alone decides who is notified of a rule's alerts.
         for &kind in server.global_handlers.kinds.iter().filter(|_| self.rule.is_none()) {
