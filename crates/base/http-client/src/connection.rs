@@ -1,6 +1,6 @@
 //! How a client reaches a receiver: TLS, proxy and redirects.
 
-use crate::blocked::names_blocked;
+use crate::blocked::Target;
 use crate::{Tls, Versions, root_cause};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{ClientBuilder, NoProxy, Url};
@@ -39,8 +39,8 @@ impl Proxy {
         let Proxy::Url { url, exceptions, headers } = self else {
             return Ok(if *self == Proxy::None { builder.no_proxy() } else { builder });
         };
-        if Url::parse(url).is_ok_and(|url| names_blocked(&url)) {
-            return Err("the proxy's address is blocked (-blacklist-cidrs)".to_owned());
+        if let Ok(url) = Url::parse(url) {
+            Target::Receiver.check_url(&url).map_err(|refusal| format!("the proxy: {refusal}"))?;
         }
 
         let proxy = reqwest::Proxy::all(url)

@@ -5,20 +5,22 @@ mod connection;
 mod der;
 mod fetched;
 mod identity;
+mod link_local;
 mod listed;
 pub mod reachability;
 mod tls;
 mod unsupported;
 
-pub use blocked::{block, send};
+pub use blocked::{Refusal, block, check_link_local, resolve_receiver, send, send_to_receiver};
 pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
 pub use files::SettingError;
 pub use identity::identity;
+pub use link_local::{allow_configured_hosts, allow_link_local, is_link_local};
 pub use tls::{Tls, Versions, crypto_provider, install_crypto_provider};
 pub use unsupported::with_handshake_advice;
 
-use blocked::{Resolver, names_blocked};
+use blocked::{Resolver, Target};
 use reqwest::redirect::{Action, Attempt, Policy};
 use reqwest::{Client, ClientBuilder, Response, header};
 use std::error::Error;
@@ -38,7 +40,7 @@ const REDIRECTS_MAX: usize = 10;
 /// Makes a client whose requests fail when the server is silent for `silence_max`. The error names the file that
 /// cannot be used.
 pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, SettingError> {
-    let mut builder = builder(tls.config()?, Policy::custom(follow));
+    let mut builder = builder(tls.config()?, Target::Configured, redirects(Target::Configured));
     if let Some(silence_max) = silence_max {
         builder = builder.read_timeout(silence_max);
     }
@@ -46,10 +48,11 @@ pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, Settin
 }
 
 /// Makes a client that notices early when a server becomes [unreachable](reachability), even on an open connection.
+/// It refuses link-local addresses, provided that its requests are sent with [`send_to_receiver`].
 pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
-    let redirects = if connection.ignores_redirects { Policy::none() } else { Policy::custom(follow) };
-    let builder =
-        connection.proxy.configure(builder(connection.tls.config_for(connection.versions)?, redirects))?;
+    let redirects = if connection.ignores_redirects { Policy::none() } else { redirects(Target::Receiver) };
+    let tls = connection.tls.config_for(connection.versions)?;
+    let builder = connection.proxy.configure(builder(tls, Target::Receiver, redirects))?;
     #[cfg(target_os = "linux")]
     let builder = builder.tcp_user_timeout(reachability::TIMEOUT);
     finish(builder.connector_layer(tower::util::MapFutureLayer::new(reachability::limit_http)))
@@ -58,7 +61,8 @@ pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
 /// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty to use the
 /// environment (`HTTPS_PROXY`).
 pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, SettingError> {
-    let mut builder = builder(tls.config()?, Policy::custom(follow_all));
+    let redirects = Policy::custom(|attempt| follow(attempt, Target::Configured));
+    let mut builder = builder(tls.config()?, Target::Configured, redirects);
     if !proxy.is_empty() {
         let wrong = |error| format!("the proxy's URL {proxy:?}: {}", root_cause(&error));
         builder = builder.proxy(reqwest::Proxy::all(proxy).map_err(wrong)?);
@@ -68,10 +72,10 @@ pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, SettingError> {
 
 /// Makes a client that returns redirects as they are.
 pub fn client_without_redirects(tls: &Tls) -> Result<Client, SettingError> {
-    Ok(finish(builder(tls.config()?, Policy::none()))?)
+    Ok(finish(builder(tls.config()?, Target::Configured, Policy::none()))?)
 }
 
-fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder {
+fn builder(mut config: rustls::ClientConfig, target: Target, redirects: Policy) -> ClientBuilder {
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     let mut builder = Client::builder()
         .user_agent(AGENT)
@@ -79,13 +83,15 @@ fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder
         // Names of headers as Kapacitor writes them: simple receivers compare them letter by letter.
         .http1_title_case_headers()
         .redirect(redirects)
+        // The path of the URL that was redirected may be a secret.
+        .referer(false)
         .tcp_keepalive(Duration::from_secs(30))
         .connect_timeout(Duration::from_secs(30))
         .pool_idle_timeout(Duration::from_secs(90))
         .pool_max_idle_per_host(100)
         .tls_backend_preconfigured(config);
 
-    if let Some(resolver) = Resolver::if_needed() {
+    if let Some(resolver) = Resolver::if_needed(target) {
         builder = builder.dns_resolver(Arc::new(resolver));
     }
     builder
@@ -105,16 +111,16 @@ pub fn socket_client(path: &Path) -> Result<Client, String> {
 
 /// Follows only redirects that preserve the method and the body. After a 301 or 302, a POST would become a GET
 /// without a body, whose response would be taken for that of the POST.
-fn follow(attempt: Attempt<'_>) -> Action {
-    match attempt.status().as_u16() {
-        307 | 308 if attempt.previous().len() <= REDIRECTS_MAX => follow_all(attempt),
+fn redirects(target: Target) -> Policy {
+    Policy::custom(move |attempt| match attempt.status().as_u16() {
+        307 | 308 if attempt.previous().len() <= REDIRECTS_MAX => follow(attempt, target),
         _ => attempt.stop(),
-    }
+    })
 }
 
-fn follow_all(attempt: Attempt<'_>) -> Action {
-    if names_blocked(attempt.url()) {
-        return attempt.stop();
+fn follow(attempt: Attempt<'_>, target: Target) -> Action {
+    if let Err(refusal) = target.check_url(attempt.url()) {
+        return attempt.error(refusal);
     }
     match attempt.previous().len() {
         0..=REDIRECTS_MAX => attempt.follow(),

@@ -1,5 +1,6 @@
 //! Finds out whether an operation failed because it could not reach a server, whatever protocol it uses.
 
+use crate::blocked::{Target, resolve, resolve_receiver};
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::Url;
 use std::cell::Cell;
@@ -56,15 +57,15 @@ pub async fn connect<T, E>(
     result
 }
 
+/// Connects to a receiver, unless it is link-local.
 pub async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
-    connect(address, TcpStream::connect(address)).await?
+    connect(address, async { TcpStream::connect(&*resolve_receiver(address).await?).await }).await?
 }
 
 /// Opens a connection and closes it without sending anything.
 pub async fn is_reachable(address: &str) -> bool {
     let connecting = async {
-        let mut addresses: Vec<_> = tokio::net::lookup_host(address).await?.collect();
-        addresses.retain(|address| !crate::blocked::is_blocked(address.ip()));
+        let addresses = resolve(address, |host, address| Target::Receiver.check(host, address)).await?;
         TcpStream::connect(&*addresses).await
     };
     matches!(tokio::time::timeout(TIMEOUT, connecting).await, Ok(Ok(_)))
