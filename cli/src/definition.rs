@@ -210,8 +210,9 @@ fn hide(value: &mut Value, shown: &Value) {
             }
         }
         (Value::String(text), Value::String(shown)) => {
-            // Of a URL only parts are hidden.
-            if let Some((begin, _)) = shown.split_once(HIDDEN)
+            // Of a URL only parts are hidden. If other parts are hidden already, it is another URL.
+            if (shown == HIDDEN || !text.contains(HIDDEN))
+                && let Some((begin, _)) = shown.split_once(HIDDEN)
                 && let Some((_, end)) = shown.rsplit_once(HIDDEN)
                 && text.starts_with(begin)
                 && text.ends_with(end)

@@ -125,10 +125,21 @@ fn a_changed_secret_is_applied_and_never_printed() {
     );
     assert_eq!(apply("s3cret-2"), "nothing to change\n");
 
-    // The server shows the path of this URL.
     site.save("in/handlers/p.yaml", "{topic: t, id: p, kind: post, secrets: {url: {env: KEY}}}");
     apply("http://localhost/s3cret-1");
     assert!(apply("http://localhost/s3cret-2").contains("changed handler t/p"));
+
+    // An export has no secret, and keeps the stored ones when it is edited and applied.
+    let exported = site.path("out").display().to_string();
+    site.kapacitor(&["export", &exported]);
+    let text = std::fs::read_to_string(site.path("out/handlers/t.p.yaml")).unwrap();
+    assert!(text.contains("http://localhost/(hidden)") && !text.contains("s3cret"), "{text}");
+    assert!(site.try_kapacitor(&["diff", "-f", &exported]).success);
+    site.save("out/handlers/t.p.yaml", &format!("{text}match: changed()\n"));
+    assert!(site.kapacitor(&["apply", "-f", &exported]).contains("changed handler t/p"));
+    site.save("out/handlers/t.p.yaml", &text);
+    assert!(site.kapacitor(&["apply", "-f", &exported]).contains("changed handler t/p"));
+    assert_eq!(apply("http://localhost/s3cret-2").matches("handler t/p").count(), 0);
 
     // Checking the files needs neither secret.
     std::fs::remove_file(site.path("key")).unwrap();

@@ -28,7 +28,9 @@ pub enum BuildError {
     OptionType { kind: &'static str, option: &'static str, expected: &'static str },
     #[error("handler kind {kind} needs the option {option:?}")]
     Missing { kind: &'static str, option: &'static str },
-    #[error("option {0:?} is {HIDDEN:?}, which stands for a secret in responses: provide the actual secret")]
+    #[error(
+        "option {0:?} is {HIDDEN:?}, which stands for a secret in responses: provide the actual secret, as any new handler or host needs it"
+    )]
     Hidden(&'static str),
     /// Options that are well formed but make no sense. The text is the whole message.
     #[error("{0}")]

@@ -2,7 +2,8 @@
 //!
 //! To add a kind, with `ntfy` as an example:
 //!
-//! 1. Declare its [`HandlerKind`] in a new file in `handlers/`, and list that in [`KINDS`].
+//! 1. Declare its [`HandlerKind`] in a new file in `handlers/`, and list that in [`KINDS`]. If an option can name another
+//!    host, declare it with `url`, and give each secret of the section an option of the same name.
 //! 2. For an HTTP service, describe the request with `Web`. For another protocol, implement [`ReceiverClient`].
 //! 3. If it has settings, declare their section in the crate `config`: in a file in `tables/`, in the list in `tables.rs`,
 //!    and in `tests/defaults.toml`.

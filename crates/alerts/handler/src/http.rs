@@ -150,8 +150,9 @@ pub async fn post(clients: &Clients, post: Post<'_>) -> Result<PostResponse, Str
         request = request.basic_auth(user, Some(password));
     }
 
-    let response =
-        http_client::send(request.headers(headers).body(post.body)).await.map_err(without_secrets)?;
+    let response = http_client::send_to_receiver(request.headers(headers).body(post.body))
+        .await
+        .map_err(without_secrets)?;
     let status = response.status();
     let wanted = post.capture && !status.is_success();
     let body = if wanted { beginning(response, RESPONSE_BYTES_MAX).await } else { Vec::new() };
@@ -170,5 +171,5 @@ pub async fn get(
     if let Some((user, password)) = basic {
         request = request.basic_auth(user, Some(password));
     }
-    http_client::body(http_client::send(request).await.map_err(without_secrets)?, bytes_max).await
+    http_client::body(http_client::send_to_receiver(request).await.map_err(without_secrets)?, bytes_max).await
 }

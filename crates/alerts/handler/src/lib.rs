@@ -9,6 +9,7 @@ mod destination;
 pub mod error;
 mod fallback;
 pub mod handlers;
+mod hosts;
 pub mod http;
 mod links;
 pub mod mail;
@@ -33,6 +34,7 @@ mod view;
 mod web;
 
 pub use charts::Rendering;
+pub use config::address::shown_url;
 pub use deliver::{
     Deliverer, DeliveryReport, DrainResult, LaneStats, Pause, Peers, RemoteAttempt, RemoteResult, Settings,
 };
@@ -42,11 +44,12 @@ pub use handlers::{
     HandlerKind, Handlers, KINDS, Limits, ReceiverClient, Retry, Services, failed_to_create, global,
     inline_kinds,
 };
+pub use hosts::{borrowed_secrets, check_borrowing, configured_hosts, lends_secrets, moves_secret};
 pub use http::{Endpoint, Endpoints};
 pub use manual::manual;
 pub use message::AlertTemplates;
 pub use options::{OptionDef, OptionKind};
 pub use references::Secrets;
-pub use secrets::{restore_secrets, shown_options};
+pub use secrets::{hide_in_url, restore_secrets, shown_options};
 pub use service_test::ServiceTest;
 pub use unusable::{Service, ServiceProblem};

@@ -56,6 +56,8 @@ with `state-changes-only = true` as well, all alerts of all tasks behave as with
 A topic handler with the option `repeat-interval` sends [reminders](../manual/notify/topic-handlers.md#reminders). With `catch-up: true`, it gets
 [the alerts that are already firing](../manual/notify/topic-handlers.md#catch-up-on-firing-alerts).
 
+A handler whose `url` has another host than its service's section [needs secrets of its own](../manual/operate/security.md#stored-secrets).
+
 Options that are [templates](templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
 
 ## Links and charts

@@ -112,7 +112,7 @@ impl Tokens {
             request = request.basic_auth(&grant.id, Some(&grant.secret));
         }
 
-        let response = http_client::send(request.body(form(&pairs))).await;
+        let response = http_client::send_to_receiver(request.body(form(&pairs))).await;
         let response = response.map_err(|error| chain(&error.without_url()))?;
         Ok((response.status(), beginning(response, RESPONSE_BYTES_MAX).await))
     }

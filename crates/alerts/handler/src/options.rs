@@ -5,7 +5,7 @@ mod go;
 
 pub use declare::OptionDef;
 pub(crate) use declare::{
-    append, choice, duration, id, int, map, mode, objects, push, strings, switch, text, truth, values,
+    append, choice, duration, id, int, map, mode, objects, push, strings, switch, text, truth, url, values,
 };
 
 use crate::BuildError;

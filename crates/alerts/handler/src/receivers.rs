@@ -5,8 +5,9 @@
 //!
 //! 1. Write its `read` function in a new file in `receivers/`. For an HTTP service, it ends with `Service::sender`.
 //! 2. List it in `INTEGRATIONS`, and the keys that it inherits from `global` in `GLOBAL_KEYS`.
-//! 3. Make sure that `routing::secrets::is_secret` covers its secrets, so that the API hides them. If
-//!    `send_resolved` is false by default, list it in `WITHOUT_RECOVERIES` of that crate.
+//! 3. Make sure that `routing::secrets::is_secret` covers its secrets, so that the API hides them, and that
+//!    `ADDRESS_KEYS` in `receivers/hosts.rs` has the key of its address. If `send_resolved` is false by default, list it in
+//!    `WITHOUT_RECOVERIES` of the crate `routing`.
 //! 4. If a handler notifies the same service, share the message in `services/`.
 //! 5. Define its default templates in `templates/default.tmpl` of the crate `routing`.
 //! 6. List its keys in `tests/alertmanager_keys.yml`, and add it to the comparison in `cluster-tests/alertmanager/`.
@@ -22,6 +23,7 @@ mod chat;
 mod email;
 mod file;
 mod group;
+mod hosts;
 mod http;
 mod jira;
 mod mattermost;
@@ -38,6 +40,7 @@ mod webhook;
 mod wechat;
 
 pub use file::{parse, read, read_with};
+pub use hosts::moved_secrets;
 
 use crate::BuildError;
 use crate::destination::Destination;

@@ -1,7 +1,7 @@
 //! Secrets in the options of handlers: the API accepts them but never shows them.
 
 use crate::options::is_same;
-use crate::{KINDS, OptionDef};
+use crate::{KINDS, OptionDef, hosts};
 use alert_types::HandlerSpec;
 use alert_types::spec::Options;
 use serde_json::Value;
@@ -17,14 +17,23 @@ pub fn shown_options(spec: &HandlerSpec) -> Options {
     spec.options.iter().map(shown).collect()
 }
 
-/// Restores the secrets in a definition that a client copied from a response. `before` is the stored definition.
+/// Restores the secrets in a definition that a client copied from a response. `before` is the stored definition. If the
+/// definition names another host, its placeholders stay, and building it fails.
 pub fn restore_secrets(spec: &mut HandlerSpec, before: &HandlerSpec) {
     if spec.kind != before.kind {
         return;
     }
 
+    restore_options(spec, before, |option| option.is_address);
+    if hosts::are_same(spec, before) {
+        restore_options(spec, before, OptionDef::is_credential);
+    }
+}
+
+fn restore_options(spec: &mut HandlerSpec, before: &HandlerSpec, is_wanted: fn(&OptionDef) -> bool) {
     let shown = shown_options(before);
-    for (name, value) in &mut spec.options {
+    for (name, value) in spec.options.iter_mut().filter(|(name, _)| def(before, name).is_some_and(is_wanted))
+    {
         let same = |(known, _): &(&String, &Value)| is_same(known, name);
         if let (Some((_, shown)), Some((_, secret))) =
             (shown.iter().find(same), before.options.iter().find(same))
@@ -62,11 +71,9 @@ pub(crate) fn hide(value: &Value) -> Value {
     }
 }
 
-/// Hides the password and the query of a URL, which may be a template.
-pub(crate) fn hide_in_url(value: &Value) -> Value {
-    let Some(url) = value.as_str() else { return value.clone() };
-    let (address, query) = url.split_once('?').map_or((url, ""), |(address, _)| (address, "?(hidden)"));
-    format!("{}{query}", config::replace_password(address, HIDDEN)).into()
+/// Hides all of a URL but its scheme and host.
+pub fn hide_in_url(value: &Value) -> Value {
+    value.as_str().map_or_else(|| value.clone(), |url| config::address::shown_url(url).into())
 }
 
 #[cfg(test)]
@@ -85,22 +92,33 @@ mod tests {
         }));
         let shown = Value::from(shown_options(&before));
         let expected = json!({
-            "url": "http://me:(hidden)@a/{{ .ID }}?(hidden)", "Headers": { "A": HIDDEN, "B": HIDDEN }, "timeout": 5,
+            "url": "http://(hidden)@a/(hidden)", "Headers": { "A": HIDDEN, "B": HIDDEN }, "timeout": 5,
         });
         assert_eq!(shown, expected);
+        // The crate `config` has a constant of its own for the placeholder.
+        assert!(shown["url"].as_str().is_some_and(|url| url.ends_with(HIDDEN)));
 
         let mut again = post(shown);
         restore_secrets(&mut again, &before);
         assert_eq!(again, before);
-        let mut changed = post(json!({ "url": "http://b", "headers": { "A": HIDDEN, "B": "new" } }));
+        let mut changed = post(json!({ "url": "http://a/b", "headers": { "A": HIDDEN, "B": "new" } }));
         restore_secrets(&mut changed, &before);
-        assert_eq!(changed, post(json!({ "url": "http://b", "headers": { "A": "s3cret", "B": "new" } })));
+        assert_eq!(changed, post(json!({ "url": "http://a/b", "headers": { "A": "s3cret", "B": "new" } })));
     }
 
     #[test]
-    fn urls_without_secrets_stay() {
-        for url in ["http://a:80/b@c", "", "{{ .ID }}", "http://me@a/"] {
-            assert_eq!(hide_in_url(&url.into()), url);
+    fn a_secret_is_not_restored_for_another_host() {
+        let before = post(json!({ "url": "http://a/s3cret", "headers": { "A": "s3cret" } }));
+        for address in [
+            json!({ "url": "http://b/" }),
+            json!({ "url": "http://b/(hidden)" }),
+            json!({ "url": "http://a/(hidden)", "URL": "http://b/" }),
+            json!({ "url": "http://a/(hidden)", "endpoint": "other" }),
+        ] {
+            let mut moved = post(address.clone());
+            moved.options.insert("headers".to_owned(), json!({ "A": HIDDEN }));
+            restore_secrets(&mut moved, &before);
+            assert_eq!(moved.options["headers"]["A"], HIDDEN, "{address}");
         }
     }
 }

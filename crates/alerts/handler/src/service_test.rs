@@ -1,6 +1,6 @@
 //! Service tests (`kapacitor service-tests`): the service's handler sends one event, bypassing the queue.
 
-use crate::{HandlerKind, KINDS, settings};
+use crate::{HandlerKind, KINDS, hosts, settings};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use config::Config;
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
@@ -105,7 +105,13 @@ pub(crate) fn delivery(
         }
     }
 
-    Some(Ok(with(event, HandlerSpec::new("service-test", kind.name, handler))))
+    let handler = HandlerSpec::new("service-test", kind.name, handler);
+    if let Some(secret) = hosts::borrowed_secrets(&handler, config).first() {
+        return Some(Err(format!(
+            "the {secret} of [{name}] is stored for another host than that of the url"
+        )));
+    }
+    Some(Ok(with(event, handler)))
 }
 
 /// The delivery of a test for a handler of a topic or a script.

@@ -3,7 +3,7 @@
 
 use crate::handlers::{BuildResult, Handlers, find};
 use crate::web::unusable;
-use crate::{BuildError, KINDS, service_test};
+use crate::{BuildError, KINDS, hosts, service_test};
 use alert_types::HandlerSpec;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -33,8 +33,9 @@ impl Handlers {
 
     /// The service that a handler needs and cannot use.
     pub fn unusable(&self, spec: &HandlerSpec) -> Option<(Service, ServiceProblem)> {
+        let refused = || hosts::refused_address(spec).map(|why| ServiceProblem { why, is_off: false });
         let unusable = match self.accepted(spec) {
-            Ok(handler) => handler.unusable()?.clone(),
+            Ok(handler) => handler.unusable().cloned().or_else(refused)?,
             Err(disabled) => ServiceProblem { why: disabled.to_string(), is_off: true },
         };
         let kind = find(&spec.kind).ok()?;

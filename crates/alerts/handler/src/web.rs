@@ -381,7 +381,7 @@ impl WebClient {
         }
 
         // The URL may hold a secret.
-        let response = http_client::send(post).await.map_err(|error| {
+        let response = http_client::send_to_receiver(post).await.map_err(|error| {
             let retryable = !error.is_builder();
             let cause = crate::http::cause_of(&error);
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));

@@ -5,6 +5,7 @@ mod common;
 mod content;
 mod deliver;
 mod email;
+mod hosts;
 mod kafka;
 mod kinds;
 mod links;

@@ -1,21 +1,22 @@
 //! Overrides that the API applies on top of the file and the environment. The error messages are Kapacitor's,
 //! because clients show parts of them.
 
+mod hosts;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::address::{HIDDEN, shown_url};
 use crate::file::read_value;
 use crate::setting::{Field, Setting, Shape, Table};
 use crate::tables::Config;
 use crate::url_password;
 use crate::validate::{Findings, validate};
+use hosts::Transition;
 
 type Options = BTreeMap<String, Value>;
-
-/// Replaces a secret in strings and maps.
-const HIDDEN: &str = "(hidden)";
 
 /// Shorter secrets occur in common words. Hiding them would garble a message, and reveal them by their context.
 const SECRET_BYTES_MIN: usize = 4;
@@ -45,7 +46,8 @@ pub struct Change {
 #[derive(Clone, Debug, PartialEq)]
 pub struct RedactedElement {
     pub name: String,
-    /// A secret shows only whether it is set, and a map of secrets only its keys. URLs have no passwords.
+    /// A secret shows only whether it is set, and a map of secrets only its keys. URLs have no passwords, and that
+    /// of a webhook has no path.
     pub options: BTreeMap<&'static str, Value>,
     pub redacted: Vec<&'static str>,
 }
@@ -77,9 +79,31 @@ impl Overrides {
         self
     }
 
-    /// Changes the overrides of a section of `config`, which is the configuration without overrides. Whether the result
-    /// can be used shows when it is applied.
+    /// Changes the overrides of a section of `config`, which is the configuration without overrides. Fails if a stored secret
+    /// would go to a new host. Whether the result can be used shows when it is applied.
     pub fn change(
+        &mut self,
+        config: &Config,
+        section: &str,
+        element: Option<&str>,
+        change: Change,
+    ) -> Result<(), String> {
+        let given: Options = change.set.iter().chain(&change.add).flat_map(Options::clone).collect();
+        let mut changed = self.clone();
+        changed.edit(config, section, element, change)?;
+
+        let before = config.with_readable(self);
+        let after = config.with_readable(&changed);
+        Transition { file: config, before: &before, after: &after, section, given: &given }.check().map_err(
+            |why| {
+                format!("failed to override configuration {section}/{}: {why}", element.unwrap_or_default())
+            },
+        )?;
+        *self = changed;
+        Ok(())
+    }
+
+    fn edit(
         &mut self,
         config: &Config,
         section: &str,
@@ -159,8 +183,9 @@ impl Overrides {
             return Err(format!("section {} has duplicate elements: {}", quoted(section), quoted(&name)));
         }
 
-        for value in add.values_mut() {
+        for (option, value) in &mut add {
             url_password::restore(value, Value::Null)?;
+            refuse_hidden_part(option, value)?;
         }
 
         elements.insert(name, Override { added: true, options: add });
@@ -176,9 +201,7 @@ impl Overrides {
         delete: &[String],
     ) -> Result<(), String> {
         let (field, names) = config.names(section).ok_or_else(|| format!("unknown section {section}"))?;
-        if let Ok(shown) = config.with(self) {
-            restore_hidden(&mut set, &shown, section, name)?;
-        }
+        restore_hidden(&mut set, &config.with_readable(self), section, name)?;
 
         let elements = self.0.entry(section.to_owned()).or_default();
         if !names.iter().any(|known| known == name) && !elements.contains_key(name) {
@@ -203,8 +226,11 @@ impl Overrides {
 impl Config {
     /// The section with this name, if the API may change it.
     pub fn section(&self, name: &str) -> Option<(&'static Field, &dyn Setting)> {
-        let mut sections = self.fields().iter().zip(self.settings());
-        sections.find(|(field, _)| field.overridable && field.key == name)
+        self.sections().find(|(field, _)| field.overridable && field.key == name)
+    }
+
+    fn sections(&self) -> impl Iterator<Item = (&'static Field, &dyn Setting)> {
+        self.fields().iter().zip(self.settings())
     }
 
     /// The names of the elements of a section.
@@ -231,6 +257,12 @@ impl Config {
         Ok(config)
     }
 
+    /// Like [`Self::with`], without the sections whose overrides cannot be read. Members ignore those.
+    pub fn with_readable(&self, overrides: &Overrides) -> Config {
+        let is_readable = |section: &str| self.with(&overrides.only(|other| other == section)).is_ok();
+        self.with(&overrides.only(is_readable)).expect("sections are read independently")
+    }
+
     /// Checks the values as at the start. Disabled sections are checked too, except for the problems that `file`, the
     /// configuration without overrides, already has in them.
     pub fn check(&self, file: &Config) -> Result<(), String> {
@@ -243,7 +275,7 @@ impl Config {
 
     /// The sections that the API may change, without those that have no element.
     pub fn shown(&self) -> BTreeMap<&'static str, Vec<RedactedElement>> {
-        let sections = self.fields().iter().zip(self.settings()).filter(|(field, _)| field.overridable);
+        let sections = self.sections().filter(|(field, _)| field.overridable);
         let shown = sections.map(|(field, setting)| {
             let tables = tables(setting.shape()).into_iter();
             (field.key, tables.map(|table| RedactedElement::of(field, table)).collect::<Vec<_>>())
@@ -253,7 +285,7 @@ impl Config {
 
     /// Redacts the secrets of all overridable sections from a message.
     pub fn without_secrets(&self, mut text: String) -> String {
-        let sections = self.fields().iter().zip(self.settings()).filter(|(field, _)| field.overridable);
+        let sections = self.sections().filter(|(field, _)| field.overridable);
         let tables = sections.flat_map(|(_, setting)| tables(setting.shape()));
         let settings = tables.flat_map(|table| table.fields().iter().zip(table.settings()));
 
@@ -267,7 +299,7 @@ impl Config {
             } else {
                 let mut value = json(setting.shape());
                 for url in url_password::strings(&mut value) {
-                    text = text.replace(url.as_str(), &url_password::redacted(url));
+                    text = text.replace(url.as_str(), &shown_string(field, url));
                 }
             }
         }
@@ -340,7 +372,7 @@ impl RedactedElement {
             };
 
             for text in url_password::strings(&mut value) {
-                *text = url_password::redacted(text);
+                *text = shown_string(field, text);
             }
             (field.option(), value)
         };
@@ -354,6 +386,11 @@ impl RedactedElement {
                 .collect(),
         }
     }
+}
+
+/// A string of a setting, without the parts of a URL that are secret.
+fn shown_string(field: &Field, text: &str) -> String {
+    if field.secret_path { shown_url(text) } else { url_password::redacted(text) }
 }
 
 /// Restores the secrets in maps and URLs that a client copied from a redacted response. `shown` is the
@@ -373,7 +410,23 @@ fn restore_hidden(options: &mut Options, shown: &Config, section: &str, name: &s
                 }
             }
         }
-        url_password::restore(given, json(setting.shape()))?;
+
+        let stored = json(setting.shape());
+        if field.secret_path && stored.as_str().is_some_and(|url| *given == shown_url(url)) {
+            given.clone_from(&stored);
+        }
+        url_password::restore(given, stored)?;
+        refuse_hidden_part(field.option(), given)?;
+    }
+    Ok(())
+}
+
+/// A placeholder in a string that differs from the one in the response stands for nothing.
+fn refuse_hidden_part(option: &str, value: &Value) -> Result<(), String> {
+    if value.as_str().is_some_and(|text| text.contains(HIDDEN)) {
+        return Err(format!(
+            "{HIDDEN} in {option} stands for a secret in responses: specify all of {option}"
+        ));
     }
     Ok(())
 }

@@ -19,6 +19,8 @@ pub struct Field {
     pub doc: &'static [&'static str],
     /// The API shows only whether it is set, never its value.
     pub redacted: bool,
+    /// A URL that may have a token in its path or query. The API shows only its scheme and host.
+    pub secret_path: bool,
     /// The API may override this table (meaningful for the tables of [`crate::Config`]).
     pub overridable: bool,
     /// For a list of tables: the key that names an element in the API's paths.
@@ -50,6 +52,7 @@ impl Field {
             key,
             doc,
             redacted: false,
+            secret_path: false,
             overridable: false,
             element_key: None,
             override_key: None,
@@ -66,6 +69,11 @@ impl Field {
 
     pub(crate) const fn redacted(mut self) -> Self {
         self.redacted = true;
+        self
+    }
+
+    pub(crate) const fn secret_path(mut self) -> Self {
+        self.secret_path = true;
         self
     }
 

@@ -276,3 +276,128 @@ fn a_secret_that_kapacitor_lacks_is_listed_only_when_set() {
     assert_eq!(config.shown()["smtp"][0].redacted, ["password", "oauth-client-secret"]);
     assert_eq!(option(&config, "smtp", "", "oauth-client-secret"), json!(true));
 }
+
+const WITH_SECRETS: &str = r#"
+data_dir = "/d"
+[http]
+  shared-secret = "shared"
+[pagerduty2]
+  routing-key = "key"
+[hipchat]
+  token = "without an address"
+[[influxdb]]
+  name = "db"
+  urls = ["http://a:8086", "http://b:8086"]
+  password = "password"
+[[httppost]]
+  endpoint = "hook"
+  url = "https://hook/s3cret?x=1"
+  headers = { key = "header" }
+[[httppost]]
+  endpoint = "login"
+  url = "https://login"
+  basic-auth = { username = "ann", password = "password" }
+[[scraper]]
+  name = "s"
+  bearer-token = "token"
+  discoverer-service = "static-discovery"
+  discoverer-id = "d"
+[[scraper]]
+  name = "f"
+  bearer-token-file = "/token"
+[[static-discovery]]
+  id = "d"
+  targets = ["a:80", "b:80"]
+[[static-discovery]]
+  id = "other"
+  targets = ["other:80"]
+"#;
+
+/// Makes changes, of which only the last may fail.
+fn moved(changes: &[(&str, Value)]) -> Result<Config, String> {
+    let (file, _) = Config::from_toml(WITH_SECRETS).unwrap_or_else(|error| panic!("{error}"));
+    let mut overrides = Overrides::default();
+    let mut result = Ok(());
+    for (place, change) in changes {
+        assert_eq!(result, Ok(()), "{changes:?}");
+        let (section, element) = place.split_once('/').expect("a slash");
+        let change = serde_json::from_value(change.clone()).expect("a change");
+        result = overrides.change(&file, section, Some(element), change);
+    }
+    result.and_then(|()| file.with(&overrides))
+}
+
+fn set(place: &str, options: Value) -> (&str, Value) {
+    (place, json!({ "set": options }))
+}
+
+#[test]
+fn a_secret_does_not_follow_an_address() {
+    let other = "https://other/";
+    let own_pager = set("pagerduty2/", json!({"url": other, "routing-key": "own"}));
+    let own_alerta = set("alerta/", json!({"url": "https://alerta", "token": "own"}));
+    for (changes, secret) in [
+        (vec![set("pagerduty2/", json!({"url": other}))], "routing-key of pagerduty2/"),
+        (vec![own_pager.clone(), ("pagerduty2/", json!({"delete": ["routing-key"]}))], "routing-key"),
+        (vec![own_pager.clone(), ("pagerduty2/", json!({"delete": ["url"]}))], "routing-key"),
+        (vec![set("hipchat/", json!({"url": other}))], "token of hipchat/"),
+        (vec![own_alerta.clone(), set("alerta/", json!({"url": other}))], "token"),
+        // The next change could set any address.
+        (vec![own_alerta, set("alerta/", json!({"url": ""}))], "token"),
+        (vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"host": "other"}))], "password"),
+        (vec![set("influxdb/db", json!({"urls": ["http://a:8086", other]}))], "password of influxdb/db"),
+        (
+            vec![set("influxdb/db", json!({"urls": [other], "password": "", "http-shared-secret": true}))],
+            "http-shared-secret applies only",
+        ),
+        (vec![set("httppost/hook", json!({"url": other, "headers": {"key": "(hidden)"}}))], "headers"),
+        (vec![set("httppost/login", json!({"url": other, "basic-auth": {"username": "ann"}}))], "basic-auth"),
+        (vec![set("scraper/s", json!({"proxy-url": other}))], "bearer-token of scraper/s"),
+        (vec![set("scraper/s", json!({"discoverer-id": "other"}))], "bearer-token"),
+        (vec![set("scraper/s", json!({"relabel-configs": "[]"}))], "bearer-token"),
+        (vec![set("static-discovery/d", json!({"targets": ["other:80"]}))], "bearer-token of scraper/s"),
+        (
+            vec![set("scraper/f", json!({"proxy-url": other, "bearer-token-file": "/token"}))],
+            "bearer-token-file",
+        ),
+    ] {
+        let error = moved(&changes).err().unwrap_or_else(|| panic!("{changes:?} is accepted"));
+        assert!(error.contains(secret), "{changes:?}: {error}");
+    }
+}
+
+#[test]
+fn changes_that_move_no_secret_are_accepted() {
+    let other = "https://other/";
+    let own_pager = set("pagerduty2/", json!({"url": other, "routing-key": "own"}));
+    for changes in [
+        // Chronograf sends the address again, without the secret.
+        vec![set("pagerduty2/", json!({"url": "https://events.pagerduty.com/v2/enqueue", "enabled": true}))],
+        vec![own_pager.clone(), set("pagerduty2/", json!({"url": "https://other/v2"}))],
+        vec![own_pager, ("pagerduty2/", json!({"delete": ["url", "routing-key"]}))],
+        vec![set("pagerduty2/", json!({"url": other, "routing-key": "key"}))],
+        vec![set("pagerduty2/", json!({"url": other, "routing-key": ""}))],
+        vec![set("alerta/", json!({"url": other})), set("alerta/", json!({"token": "own"}))],
+        vec![set("alerta/", json!({"token": "own"})), set("alerta/", json!({"url": other}))],
+        vec![set("slack/", json!({"url": "https://first/hook"})), set("slack/", json!({"url": other}))],
+        vec![set("snmptrap/", json!({"addr": "other:162"}))],
+        vec![set("influxdb/db", json!({"urls": ["http://b:8086"], "http-shared-secret": true}))],
+        vec![set("static-discovery/d", json!({"targets": ["b:80"], "enabled": true}))],
+        vec![set("static-discovery/other", json!({"targets": ["third:80"]}))],
+    ] {
+        assert_eq!(moved(&changes).err(), None, "{changes:?}");
+    }
+}
+
+#[test]
+fn the_path_of_an_endpoint_is_hidden_and_can_be_sent_back() {
+    let config =
+        moved(&[set("httppost/hook", json!({"url": "https://hook/(hidden)"}))]).expect("it is accepted");
+    assert_eq!(config.httppost[0].url, "https://hook/s3cret?x=1");
+    assert_eq!(option(&config, "httppost", "hook", "url"), "https://hook/(hidden)");
+    assert_eq!(config.without_secrets("at https://hook/s3cret?x=1".to_owned()), "at https://hook/(hidden)");
+
+    let error =
+        moved(&[set("httppost/hook", json!({"url": "https://other/(hidden)"}))]).expect_err("no such URL");
+    assert!(error.contains("specify all of url"), "{error}");
+}

@@ -215,8 +215,100 @@ async fn secrets_are_not_shown() {
 
     let (status, response) =
         ask(&server, "POST", HANDLERS, &pager("(hidden)", json!([])).replace("pager\"", "b\"")).await;
-    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret";
+    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret, as any new handler or host needs it";
     assert_eq!((status, &response["error"]), (400, &json!(why)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_update_neither_moves_nor_reveals_a_secret() {
+    let server = Fixture::start(0).await;
+    let path = format!("{HANDLERS}/hook");
+    let hook = |url: &str, key: &str| {
+        json!({"id": "hook", "kind": "post", "options": {"url": url, "headers": {"Key": key}}}).to_string()
+    };
+    let (status, response) =
+        ask(&server, "POST", HANDLERS, &hook("http://127.0.0.1:1/s3cret", "s3cret")).await;
+    assert_eq!((status, &response["options"]["url"]), (200, &json!("http://127.0.0.1:1/(hidden)")));
+
+    let other = "http://127.0.0.1:2/";
+    let replace = json!([{"op": "replace", "path": "/options/url", "value": other}]).to_string();
+    for (method, body) in [("PUT", hook(other, "(hidden)")), ("PATCH", replace)] {
+        let (status, response) = ask(&server, method, &path, &body).await;
+        assert!(status == 400 && response.to_string().contains("provide the actual secret"), "{response}");
+    }
+
+    let copy = r#"[{"op": "copy", "from": "/options/headers/Key", "path": "/options/endpoint"}]"#;
+    let (_, response) = ask(&server, "PATCH", &path, copy).await;
+    assert!(!response.to_string().contains("s3cret"), "{response}");
+    assert_eq!(ask(&server, "PUT", &path, &hook(other, "new")).await.0, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_stored_definitions_take_a_configured_secret_to_another_host() {
+    const TASKS: &str = "/kapacitor/v1/tasks";
+    const OTHER: &str = "http://127.0.0.1:2/";
+    let mut config = config::Config::default();
+    config.servicenow.enabled = true;
+    config.servicenow.url = "http://127.0.0.1:1/".into();
+    config.servicenow.password = "s3cret".into();
+    let server = Fixture::start_configured(config).await;
+    let is_refused = async |method: &str, path: &str, body: Value| {
+        let (status, response) = ask(&server, method, path, &body.to_string()).await;
+        assert!(status == 200 || response.to_string().contains("another host"), "{body}: {response}");
+        status != 200
+    };
+
+    let handler = |options: Value| json!({"id": "h", "kind": "servicenow", "options": options});
+    assert!(is_refused("POST", HANDLERS, handler(json!({"url": OTHER}))).await);
+    assert!(!is_refused("POST", HANDLERS, handler(json!({"url": OTHER, "password": "own"}))).await);
+    let path = format!("{HANDLERS}/h");
+    assert!(is_refused("PUT", &path, handler(json!({"url": OTHER}))).await);
+
+    // The load directory and earlier releases define handlers without the API's check.
+    let options = json!({"url": OTHER}).as_object().cloned().expect("an object");
+    let stored = alert_types::HandlerSpec::new("h", "servicenow", options);
+    server.engine.replace_handler("tp", "h", stored.clone()).await.expect("a valid handler");
+    assert!(server.engine.handler_warnings(&stored)[0].contains("sends the password of [servicenow]"));
+    assert!(!is_refused("PUT", &path, handler(json!({"url": OTHER, "source": "edited"}))).await);
+    assert!(is_refused("PUT", &path, handler(json!({"url": "http://127.0.0.1:3/"}))).await);
+
+    let script =
+        "var url = 'http://127.0.0.1:1/x'\ndbrp \"d\".\"r\"\nstream|from()|alert().serviceNow().URL(url)";
+    let vars = json!({"url": {"type": "string", "value": OTHER}});
+    assert!(is_refused("POST", TASKS, json!({"id": "t", "script": script, "vars": vars})).await);
+    assert!(!is_refused("POST", TASKS, json!({"id": "t", "script": script})).await);
+    assert!(is_refused("PATCH", &format!("{TASKS}/t"), json!({"vars": vars})).await);
+
+    let templates = "/kapacitor/v1/templates";
+    assert!(!is_refused("POST", templates, json!({"id": "p", "script": script})).await);
+    assert!(is_refused("POST", TASKS, json!({"id": "u", "template-id": "p", "vars": vars})).await);
+    assert!(!is_refused("POST", TASKS, json!({"id": "u", "template-id": "p"})).await);
+    let moved = json!({"script": script.replace(":1/x", ":2/x")});
+    assert!(is_refused("PATCH", &format!("{templates}/p"), moved).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_override_gives_no_secret_to_the_host_of_a_handler() {
+    let server = Fixture::start(0).await;
+    let handler = json!({"id": "h", "kind": "zenoss", "options": {"url": "http://127.0.0.1:2/"}});
+    assert_eq!(ask(&server, "POST", HANDLERS, &handler.to_string()).await.0, 200);
+    let (status, response) =
+        ask(&server, "POST", "/kapacitor/v1/config/zenoss/", r#"{"set": {"password": "s3cret"}}"#).await;
+    assert!(status == 400 && response.to_string().contains("handler tp/h would send"), "{response}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hidden_secret_of_the_routing_tree_stays_with_its_host() {
+    let server = Fixture::start(0).await;
+    let put = async |url: &str, key: &str| {
+        let receiver = json!({"name": "r", "pagerduty_configs": [{"url": url, "routing_key": key}]});
+        let body = json!({"config": {"route": {"receiver": "r"}, "receivers": [receiver]}});
+        ask(&server, "PUT", "/kapacitor/v1/alerts/routes", &body.to_string()).await
+    };
+    assert_eq!(put("http://127.0.0.1:1/", "s3cret").await.0, 200);
+    assert_eq!(put("http://127.0.0.1:1/v2", "(hidden)").await.0, 200);
+    let (status, response) = put("http://127.0.0.1:2/", "(hidden)").await;
+    assert!(status == 400 && response.to_string().contains("stored for another host"), "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,6 +23,7 @@ use member::task_stats::TaskStats;
 use model::Name;
 use offline::plots::Plots;
 use pipeline::Shard;
+use pipeline::nodes::http_post::HttpPost;
 use pipeline::nodes::query::Query;
 use pipeline::task::{RestoredLevels, Task};
 use recording::{Kind, QueryReader, RecordingDirectory, StreamReader};
@@ -395,6 +396,20 @@ fn play(file: File, mut player: Player<ReplayWorld>) -> Result<ReplayResult, rep
         File::Stream(reader) => play_stream(*reader, &mut player)?,
         File::Batch(readers) => play_batches(readers, &mut player)?,
     }
-    let recorder = player.finish()?;
+    let mut recorder = player.finish()?;
+    hide_endpoints(&task, &mut recorder.report);
     Ok((Outcome::of(&task, recorder.report), recorder.world.timeline))
+}
+
+/// Hides the paths of the URLs that come from the configuration, because a path may be a secret.
+fn hide_endpoints(task: &Task, report: &mut Report) {
+    for (node, name) in task.graph.nodes.iter().zip(&task.names) {
+        let post = (&*node.definition as &dyn Any).downcast_ref::<HttpPost>();
+        if post.is_some_and(|post| !post.endpoints.is_empty()) {
+            let effects = report.effects.iter_mut().filter(|effect| effect.node == *name);
+            for url in effects.flat_map(|effect| &mut effect.to) {
+                *url = config::address::shown_url(url);
+            }
+        }
+    }
 }

@@ -4,6 +4,7 @@ use catalog::{JobStatus, TaskKind};
 use engine::{NewTask, TaskError};
 use jobs::TrialData;
 use jobs::{NewReplay, ReplayData};
+use pipeline::nodes::http_post::Endpoint;
 use recording::{StreamReader, StreamWriter};
 use std::path::Path;
 use std::time::Duration;
@@ -94,6 +95,27 @@ async fn written_points_can_be_replayed() {
     member.jobs.delete_recording("r").await.expect("it is there");
     assert!(!file.exists() && member.jobs.recording("r").await.is_none());
     member.jobs.delete_recording("r").await.expect("a missing one is no error");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replay_hides_the_path_of_an_endpoint() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open_with(dir.path(), |options| {
+        let endpoint = Endpoint { url: "http://127.0.0.1:1/s3cret".into(), ..Endpoint::default() };
+        options.server.endpoints.insert("chat".into(), endpoint);
+    })
+    .await;
+    define(&member, "t", "stream|from()|httpPost().endpoint('chat')|httpPost('http://127.0.0.1:1/own')")
+        .await;
+    member.jobs.record_stream("r".into(), "t", soon(Duration::from_secs(3))).await.expect("it begins");
+    member.write("cpu v=1 1").await;
+    member.recorded("r").await;
+
+    member.jobs.replay(replay("p", "r")).await.expect("it begins");
+    let view = member.replayed("p").await;
+    let outcome = view.outcome().expect("it has ended");
+    let urls: Vec<&String> = outcome.report.effects.iter().flat_map(|effect| &effect.to).collect();
+    assert_eq!(urls, ["http://127.0.0.1:1/(hidden)", "http://127.0.0.1:1/own"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

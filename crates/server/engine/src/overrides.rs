@@ -2,8 +2,9 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
+use alert_types::HandlerSpec;
 use catalog::Command;
-use config::{Change, Config};
+use config::{Change, Config, Overrides};
 use member::host::queries::TryOverrides;
 use pipeline::Server;
 use serde_json::Value;
@@ -54,7 +55,9 @@ impl Engine {
         let mut overrides = configuration.overrides(&replicated).unwrap_or_default();
         let old_sizes: Vec<(String, usize)> = overrides.sizes().collect();
 
+        let previous = overrides.clone();
         overrides.change(&configuration.base, section, element, change).map_err(TaskError::Invalid)?;
+        self.check_handler_secrets(&previous, &overrides)?;
         let before = old_sizes.iter().map(|(_, bytes)| bytes).sum();
         let now = overrides.sizes().map(|(_, bytes)| bytes).sum();
         self.check_memory(limits::Share::Overrides, old_sizes.into_iter(), before, now)?;
@@ -85,6 +88,58 @@ impl Engine {
         let mut unusable = self.host.unusable_services();
         unusable.retain(|service| !unusable_before.contains(service));
         Ok(unusable)
+    }
+
+    /// Fails if new overrides would send the secret of a topic handler to another host, or a secret of the configuration to
+    /// the host of a handler. The secrets in scripts are not hidden from the API's users.
+    fn check_handler_secrets(&self, before: &Overrides, after: &Overrides) -> Result<(), TaskError> {
+        let file = &self.host.configuration.base;
+        let before = file.with_readable(before);
+        let after = file.with_readable(after);
+        for (name, topic) in self.catalog().topics() {
+            for alert_types::Handler { spec, defined, .. } in topic.handlers() {
+                let id = &spec.id;
+                if *defined && handler::moves_secret(spec, file, &before, &after) {
+                    return Err(TaskError::Invalid(format!(
+                        "handler {name}/{id} has a secret that is stored for the present address: remove the secret \
+                         first and set it again afterwards, or change the address in the configuration file"
+                    )));
+                }
+
+                let known = handler::borrowed_secrets(spec, &before);
+                let mut borrowed = handler::borrowed_secrets(spec, &after).into_iter();
+                if let Some(option) = borrowed.find(|option| !known.contains(option)) {
+                    return Err(TaskError::Invalid(format!(
+                        "handler {name}/{id} would send this {option} to its own url, which has another host: \
+                         set the option {option} in the handler first"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether [`Self::check_borrowed_secrets`] can find a secret.
+    pub fn lends_secrets(&self) -> bool {
+        self.lending_configs().iter().any(|config| handler::lends_secrets(config))
+    }
+
+    /// Fails if a new handler would send a secret of the configuration to another host, unless one of the `stored` handlers
+    /// that it replaces does so.
+    pub fn check_borrowed_secrets(&self, spec: &HandlerSpec, stored: &[HandlerSpec]) -> Result<(), String> {
+        let has_new_option = ["alertmanager", "bigpanda"].contains(&&*spec.kind)
+            && spec.options.keys().any(|option| option.eq_ignore_ascii_case("token"));
+        if has_new_option && self.cluster.is_some() && !self.catalog().has_version_6() {
+            return Err(format!("the option token of {} needs release 0.6.0 on all members", spec.kind));
+        }
+        self.lending_configs().iter().try_for_each(|config| handler::check_borrowing(spec, stored, config))
+    }
+
+    /// The effective configuration, and the one that it returns to when its overrides are deleted.
+    fn lending_configs(&self) -> [Arc<Config>; 2] {
+        let configuration = &self.host.configuration;
+        let current = configuration.current.borrow().clone();
+        [current, configuration.base.clone()]
     }
 }
 

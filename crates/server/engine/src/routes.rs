@@ -32,7 +32,9 @@ impl Engine {
             (catalog.routes().cloned(), catalog.alerting().urgency)
         };
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
+        let given = document.clone();
         let mut errors = secrets::restore(&mut document, stored);
+        errors.extend(handler::receivers::moved_secrets(&given, &document, stored));
         let bytes = document.to_string().len();
 
         if bytes > BYTES_MAX {

@@ -58,7 +58,16 @@ impl Engine {
         let deprecated = handler::deprecation(spec, &self.configuration().borrow()).map(str::to_owned);
         let lacks_tree = *spec.kind == *alert_types::ROUTE && self.catalog().routes().is_none();
         let unusable = unusable.or_else(|| lacks_tree.then(|| alert_types::NO_TREE_WARNING.to_owned()));
-        unusable.into_iter().chain(deprecated).chain(handler::definition::warnings(spec)).collect()
+        let borrowed = handler::borrowed_secrets(spec, &self.configuration().borrow()).into_iter().map(|option| {
+            let kind = &spec.kind;
+            format!("{kind} sends the {option} of [{kind}] to its url, which has another host: give it its own {option}")
+        });
+        unusable
+            .into_iter()
+            .chain(deprecated)
+            .chain(borrowed)
+            .chain(handler::definition::warnings(spec))
+            .collect()
     }
 
     /// The warnings about the handlers of the topics that a task's script names.

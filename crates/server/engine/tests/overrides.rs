@@ -338,3 +338,25 @@ async fn overrides_have_a_limit_and_can_always_be_removed() {
         .expect("it is within the limit");
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_secret_of_a_topic_handler_does_not_follow_the_address_of_its_service() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let sink = Sink::start(200);
+    let member = open(dir.path(), &url(&sink)).await;
+    let set_url =
+        async |url: &str| change(&member.engine, "pagerduty2", Some(""), json!({"set": {"url": url}})).await;
+    set_url(&url(&sink)).await.expect("there is no secret yet");
+
+    let options = json!({"routing-key": "s3cret"}).as_object().cloned().expect("an object");
+    let handler = alert_types::HandlerSpec::new("pager", "pagerduty2", options);
+    member.engine.define_handler("ops", handler).await.expect("a valid handler");
+    let error = set_url("http://127.0.0.1:1/").await.expect_err("another host").to_string();
+    assert!(error.starts_with("handler ops/pager has a secret"), "{error}");
+
+    set_url(&format!("{}/v2", url(&sink))).await.expect("the same host");
+    change(&member.engine, "pagerduty2", Some(""), json!({"delete": ["url"]}))
+        .await
+        .expect("the file's host");
+    member.stop().await;
+}

@@ -37,6 +37,11 @@ pub struct Api {
 
 impl Api {
     fn url(&self, region: &str, environment: &Environment) -> Result<Url, String> {
+        // Scripts choose regions too. One with a dot or a slash would send credentials to another host.
+        if !region.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)) {
+            return Err(format!("{region:?} is not a region such as eu-west-1"));
+        }
+
         let suffix = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
         let url = [self.url_variable, "AWS_ENDPOINT_URL"].iter().find_map(|name| environment(name));
         let url = url.unwrap_or_else(|| format!("https://{}.{region}.{suffix}/", self.service));
@@ -150,4 +155,16 @@ fn text(response: &FetchedResponse) -> Result<String, Failure> {
 pub fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     rest.split_once(&format!("</{name}>")).map(|(text, _)| text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_region_cannot_name_another_host() {
+        let url = |region| STS.url(region, &|_| None).map(String::from);
+        assert_eq!(url("eu-west-1").as_deref(), Ok("https://sts.eu-west-1.amazonaws.com/"));
+        assert!(url("other.example/").is_err_and(|why| why.contains("is not a region")));
+    }
 }

@@ -157,7 +157,7 @@ async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
                 tracing::warn!(
                     task = &*call.task,
                     node = &*call.node,
-                    url,
+                    url = handler::shown_url(url),
                     "a POST request of a stopped task was dropped: its receiver is too slow"
                 );
             }

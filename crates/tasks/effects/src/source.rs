@@ -70,13 +70,15 @@ impl Effects {
                 read.await.map_err(Failure::permanent)?.map_err(Failure::permanent)?
             }
             Source::Http { url, basic } => {
-                let failed = |why| format!("Error fetching sideload data from {url} :: {why}");
+                // The URL may be that of an endpoint, whose path is a secret.
+                let shown = handler::shown_url(url);
+                let failed = |why| format!("Error fetching sideload data from {shown} :: {why}");
                 let limit = usize::try_from(sideload::BYTES_MAX).unwrap_or(usize::MAX);
                 let got = handler::http::get(&self.clients, url, basic.as_ref(), TIMEOUT, limit);
                 let body = got.await.map_err(failed).map_err(Failure::Transient)?;
                 sideload::response(&body, sideload).map_err(|why| {
                     Failure::Permanent(failed(format!(
-                        "failed to load body to update sideload cache for source {url:?}: {why}"
+                        "failed to load body to update sideload cache for source {shown:?}: {why}"
                     )))
                 })?
             }

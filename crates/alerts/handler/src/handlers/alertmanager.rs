@@ -1,8 +1,7 @@
 //! `alertmanager`: posts alerts to version 2 of Alertmanager's API.
 
 use super::{BuildResult, HandlerKind, Method, Services};
-use crate::options::{CheckedOptions, text};
-use crate::secrets::hide_in_url;
+use crate::options::{CheckedOptions, text, url};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status, time};
 use http_client::Tls;
@@ -16,7 +15,10 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     about: "Sends alerts to an Alertmanager, with the [labels](../manual/notify/routing-tree.md#alerts-of-tasks) that they have in a routing tree. \
             Alertmanager forgets alerts when it restarts, so use `repeat-interval`. For a cluster, add a handler for each member.",
     method: Some(Method { name: "alertmanager", go: "AlertmanagerHandler", ..Method::PLAIN }),
-    options: &[text("url", &["URL"], "Base URL of the Alertmanager.").hidden_by(hide_in_url)],
+    options: &[
+        url("url", &["URL"], "Base URL of the Alertmanager."),
+        text("token", &["token"], "Bearer token.").secret(),
+    ],
     section: "alertmanager",
     test: &[
         ("url", Target::Option("url"), Start::Setting("url")),
@@ -35,6 +37,7 @@ const RENEWALS: i64 = 4;
 fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.alertmanager.clone();
     let url = options.text_or("url", &section.url)?;
+    let token = options.text_or("token", &section.token)?;
     let routes = services.routes.clone();
     let links = services.links();
 
@@ -42,7 +45,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
         section: "alertmanager",
         enabled: section.enabled,
         tls: Tls { ca: section.ssl_ca.clone(), ..Tls::default() },
-        secrets: vec![section.token.clone()],
+        secrets: vec![token.clone()],
         request: Box::new(move |delivery, _| {
             let event = &*delivery.event;
             let state = &delivery.event.state;
@@ -65,7 +68,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 }
                 Some(json)
             });
-            Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&section.token)))
+            Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&token)))
         }),
         refusal: by_status,
     }

@@ -2,8 +2,7 @@
 
 use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{CheckedOptions, text, values};
-use crate::secrets::hide_in_url;
+use crate::options::{CheckedOptions, text, url, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{Request, Web, by_status, clip, seconds, without_empty};
@@ -19,7 +18,8 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     method: Some(Method { name: "bigPanda", go: "BigPandaHandler", ..Method::PLAIN }),
     options: &[
         text("app-key", &["appKey"], "BigPanda application key.").secret(),
-        text("url", &[], "URL of the service.").hidden_by(hide_in_url),
+        url("url", &[], "URL of the service."),
+        text("token", &["token"], "API token.").secret(),
         text("host", &["host"], "Template: what caused the alert; the tag `host` if empty.").template(),
         text("primary-property", &["primaryProperty"], "Name of BigPanda's primary property."),
         text("secondary-property", &["secondaryProperty"], "Name of BigPanda's secondary property."),
@@ -74,6 +74,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.bigpanda.clone();
     let app_key = options.text_or("app-key", &section.app_key)?;
     let url = options.text_or("url", &section.url)?;
+    let token = options.text_or("token", &section.token)?;
     let host = Text::parse("host", &options.text("host")?)?;
     let primary = options.text("primary-property")?;
     let secondary = options.text("secondary-property")?;
@@ -87,7 +88,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
         section: "bigpanda",
         enabled: section.enabled,
         tls: Tls { insecure_skip_verify: section.insecure_skip_verify, ..Tls::default() },
-        secrets: vec![section.token.clone()],
+        secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {
             let event = &delivery.event;
             let state = &delivery.event.state;
@@ -132,8 +133,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
                 body[name] = plain(value);
             }
 
-            let request = Request::json(&url, &body);
-            Ok(Some(request.header("Authorization", format!("Bearer {}", section.token))))
+            Ok(Some(Request::json(&url, &body).bearer(&token)))
         }),
         refusal: by_status,
     }

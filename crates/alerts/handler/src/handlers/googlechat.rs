@@ -14,7 +14,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     config: "googlechat.HandlerConfig",
     about: "Posts a card to a space in Google Chat. The notifications of one alert share a thread.",
     method: Some(Method { name: "googleChat", go: "GoogleChatHandler", ..Method::PLAIN }),
-    options: &[text("url", &["URL"], "Webhook of the space.").secret()],
+    options: &[text("url", &["URL"], "Webhook of the space.").secret().address()],
     section: "googlechat",
     test: &[
         ("url", Target::Option("url"), Start::Setting("url")),

@@ -2,7 +2,7 @@
 
 use super::{BuildResult, HandlerKind, Method, Services};
 use crate::fallback::summary;
-use crate::options::{CheckedOptions, text};
+use crate::options::{CheckedOptions, text, url};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, short_id, without_empty};
 use http_client::Tls;
@@ -15,7 +15,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     about: "Opens and resolves alerts in incident.io, through an HTTP alert source. The metadata has the level, tags and annotations.",
     method: Some(Method { name: "incidentIO", go: "IncidentIOHandler", ..Method::PLAIN }),
     options: &[
-        text("url", &["URL"], "URL of the alert source."),
+        url("url", &["URL"], "URL of the alert source."),
         text("token", &["token"], "Token of the alert source.").secret(),
     ],
     section: "incidentio",

@@ -2,8 +2,7 @@
 
 use super::{AttemptFuture, BuildResult, HandlerKind, Limits, Method, ReceiverClient, Retry, Services};
 use crate::destination::Destination;
-use crate::options::{CheckedOptions, duration, map, switch, text};
-use crate::secrets::hide_in_url;
+use crate::options::{CheckedOptions, duration, map, switch, text, url};
 use crate::service_test::{Start, Target};
 use crate::view::EventView;
 use crate::{BuildError, DeliveryError, Endpoint, http};
@@ -30,7 +29,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
         check,
     }),
     options: &[
-        text("url", &[], "Target URL; a template over the event.").hidden_by(hide_in_url).template(),
+        url("url", &[], "Target URL; a template over the event.").template(),
         text("endpoint", &["endpoint"], "Name of an `[[httppost]]` section, used instead of the URL."),
         map("headers", &["header"], "Request headers.").secret(),
         switch("capture-response", &["captureResponse"], "Log the response if the request fails."),
@@ -157,7 +156,7 @@ impl ReceiverClient for Post {
                 request = request.basic_auth(username, Some(password));
             }
 
-            let response = http_client::send(request.headers(headers).body(body)).await;
+            let response = http_client::send_to_receiver(request.headers(headers).body(body)).await;
             http::check(response.map_err(http::no_response)?, self.capture).await
         })
     }

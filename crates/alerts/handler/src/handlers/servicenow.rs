@@ -2,8 +2,7 @@
 
 use super::{BuildResult, HandlerKind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{CheckedOptions, text, values};
-use crate::secrets::hide_in_url;
+use crate::options::{CheckedOptions, text, url, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{Request, Web, by_status, short_id, without_empty};
@@ -17,7 +16,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     about: "Sends an event to ServiceNow. A recovery closes the alert.",
     method: Some(Method { name: "serviceNow", go: "ServiceNowHandler", ..Method::PLAIN }),
     options: &[
-        text("url", &["URL"], "URL of the events API.").hidden_by(hide_in_url),
+        url("url", &["URL"], "URL of the events API."),
         text("username", &["username"], "User name."),
         text("password", &["password"], "Password.").secret(),
         text("source", &["source"], "Source of the event."),

@@ -140,7 +140,7 @@ impl Trap {
 
     async fn send(&self, message: &[u8]) -> std::io::Result<()> {
         let mut error = None;
-        for address in tokio::net::lookup_host(&self.address).await? {
+        for address in http_client::resolve_receiver(&self.address).await? {
             let any = if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
             let socket = UdpSocket::bind(any).await?;
             match socket.send_to(message, address).await {

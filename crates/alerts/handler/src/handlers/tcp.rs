@@ -20,7 +20,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
         open: |a| Ok(vec![("address", a.one::<String>()?.into())]),
         ..Method::PLAIN
     }),
-    options: &[text("address", &["address"], "Host and port.")],
+    options: &[text("address", &["address"], "Host and port.").address()],
     section: "",
     test: &[],
     build,

@@ -20,7 +20,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
             failures appear only in the flow's run history.",
     method: Some(Method { name: "teams", go: "TeamsHandler", ..Method::PLAIN }),
     options: &[
-        text("channel-url", &["channelURL"], "Webhook of the channel.").secret(),
+        text("channel-url", &["channelURL"], "Webhook of the channel.").secret().address(),
         text("card", &["card"], "`adaptive` or `message`. If empty, `adaptive` for Workflows URLs."),
     ],
     section: "teams",

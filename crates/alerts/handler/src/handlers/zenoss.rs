@@ -3,8 +3,7 @@
 use super::{BuildResult, HandlerKind, Method, Services};
 use crate::DeliveryError;
 use crate::links::FIELD;
-use crate::options::{CheckedOptions, int, text, values};
-use crate::secrets::hide_in_url;
+use crate::options::{CheckedOptions, int, text, url, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{FAILED, Request, Web};
@@ -19,7 +18,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     about: "Sends an event to Zenoss.",
     method: Some(Method { name: "zenoss", go: "ZenossHandler", ..Method::PLAIN }),
     options: &[
-        text("url", &["URL"], "URL of the router.").hidden_by(hide_in_url),
+        url("url", &["URL"], "URL of the router."),
         text("username", &["username"], "User name."),
         text("password", &["password"], "Password.").secret(),
         text("action", &["action"], "Name of the router."),

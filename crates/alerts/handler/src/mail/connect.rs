@@ -74,7 +74,8 @@ impl Connector {
 
     /// Connects and greets the server. Also returns the socket of a connection that is not encrypted.
     async fn open(&self) -> Result<(Connection, Option<std::net::TcpStream>), DeliveryError> {
-        let connecting = TcpStream::connect((self.server.host.as_str(), self.server.port));
+        let address = self.server.address();
+        let connecting = async { TcpStream::connect(&*http_client::resolve_receiver(&address).await?).await };
         let connected = timeout(CONNECT_TIMEOUT, connecting).await.map_err(io::Error::from);
         let socket = connected.flatten().map_err(io_failed)?;
 

@@ -22,6 +22,8 @@ pub struct OptionDef {
     pub is_template: bool,
     /// Redacts the value for API responses. `None` if the option is not a secret.
     pub hide: Option<fn(&Value) -> Value>,
+    /// The option names the host that the handler sends to.
+    pub is_address: bool,
 }
 
 impl OptionDef {
@@ -32,7 +34,17 @@ impl OptionDef {
         set: Setter,
         about: &'static str,
     ) -> OptionDef {
-        OptionDef { name, kind, properties, set, about, alias: "", is_template: false, hide: None }
+        OptionDef {
+            name,
+            kind,
+            properties,
+            set,
+            about,
+            alias: "",
+            is_template: false,
+            hide: None,
+            is_address: false,
+        }
     }
 
     pub(crate) const fn template(mut self) -> OptionDef {
@@ -57,13 +69,19 @@ impl OptionDef {
     }
 
     /// API responses hide the value.
-    pub(crate) const fn secret(self) -> OptionDef {
-        self.hidden_by(secrets::hide)
+    pub(crate) const fn secret(mut self) -> OptionDef {
+        self.hide = Some(secrets::hide);
+        self
     }
 
-    pub(crate) const fn hidden_by(mut self, hide: fn(&Value) -> Value) -> OptionDef {
-        self.hide = Some(hide);
+    pub(crate) const fn address(mut self) -> OptionDef {
+        self.is_address = true;
         self
+    }
+
+    /// Whether the option is a secret that is sent to an address. A secret URL is not: it is its own address.
+    pub(crate) fn is_credential(&self) -> bool {
+        self.hide.is_some() && !self.is_address
     }
 }
 
@@ -71,6 +89,13 @@ type Names = &'static [&'static str];
 
 pub(crate) const fn text(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     OptionDef::new(name, OptionKind::Text, properties, field::<String>, about)
+}
+
+/// The URL that the handler sends to. API responses show only its scheme and host.
+pub(crate) const fn url(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
+    let mut option = text(name, properties, about).address();
+    option.hide = Some(secrets::hide_in_url);
+    option
 }
 
 /// An identifier that YAML turns into a number unless it is quoted.

@@ -112,7 +112,9 @@ impl Sns {
             return Ok(api.clone());
         }
 
+        // The client also asks the metadata service for credentials, so its requests are not those of a receiver.
         let [region, url] = key.clone();
+        http_client::check_link_local(&url).map_err(|refusal| BuildError::Invalid(refusal.to_string()))?;
         let sts_url = if self.account.uses_fips {
             format!("https://sts-fips.{region}.amazonaws.com/")
         } else {

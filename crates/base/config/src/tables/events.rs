@@ -24,7 +24,7 @@ tables! {
         /// Name that handlers and scripts refer to.
         endpoint "endpoint": String = "example";
         /// URL; may be a template.
-        url "url": String = "http://example.com";
+        url "url": String = "http://example.com", secret_path;
         /// Headers of each request.
         headers "headers": BTreeMap<String, String> = BTreeMap::new(), redacted;
         /// HTTP basic authentication for each request.

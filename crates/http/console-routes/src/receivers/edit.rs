@@ -129,7 +129,9 @@ async fn save_handler(
     before: &HandlerSpec,
     changes: fields::Changes,
 ) -> Result<(), ApiError> {
-    let mut spec = HandlerSpec { matching: submission.form.get("match").trim().to_owned(), ..before.clone() };
+    let matching = submission.form.get("match").trim().to_owned();
+    // The secrets are restored below, unless the handler gets another host.
+    let mut spec = HandlerSpec { matching, options: handler::shown_options(before), ..before.clone() };
     for (name, value) in changes {
         spec.options.retain(|key, _| !is_key_of(before, name, key));
         if let Some(value) = value {

@@ -45,6 +45,8 @@ impl OptionField {
         let about = field.doc.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
         let hide: fn(&Value) -> Value = if field.redacted {
             |_| Value::Null
+        } else if field.secret_path {
+            handler::hide_in_url
         } else {
             |value| {
                 value.as_str().map_or_else(|| value.clone(), |url| config::replace_password(url, "").into())

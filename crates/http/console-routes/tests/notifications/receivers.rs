@@ -184,9 +184,11 @@ async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
     };
 
     let form = open(handler).await;
-    let moved = form.get("option-url").replace("/?", "/other?");
-    let refused = form.clone().with(&[("option-url", &moved)]).submit(&server).await;
+    let longer = format!("{}/other", form.get("option-url"));
+    let refused = form.clone().with(&[("option-url", &longer)]).submit(&server).await;
     shows(&refused, &["enter all of url again"]);
+    let refused = form.clone().with(&[("option-url", "http://127.0.0.1:1/")]).submit(&server).await;
+    shows(&refused, &["enter all of headers again"]);
     let retyped =
         form.clone().with(&[("option-headers", "Authorization: other"), ("option-timeout", "soon")]);
     assert_eq!(Form::of(&retyped.submit(&server).await).get("option-headers"), form.get("option-headers"));
