@@ -74,6 +74,7 @@ stress: prerequisites-test
 upgrade-test: prerequisites-dev
 	$(CARGO) build --workspace --bins
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
+	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/default_policy_test.py
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/old_cluster_test.py
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/isolated_member_test.py
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/encryption_test.py

@@ -205,7 +205,7 @@ fn config(flags: &ParsedFlags) -> Result<(), String> {
         ));
     }
 
-    println(&to_toml(&loaded.config));
+    println(&to_toml(&loaded.config, &loaded.given));
     let Err(error) = run::check(&loaded.config) else { return Ok(()) };
     if flags.on("strict") || matches!(error, SettingError::Invalid(_)) {
         return Err(format!("config: the server would not start: {error}"));

@@ -43,7 +43,7 @@ pub fn run(
     cpu_profile: Option<PathBuf>,
     disabled: &str,
 ) -> Result<(), String> {
-    let LoadedConfig { config, source, warnings } = loaded;
+    let LoadedConfig { config, source, warnings, .. } = loaded;
     let log = logging::start(&config.logging)?;
     match &source {
         Some(path) => tracing::info!(path = %path.display(), "using configuration file"),

@@ -3,6 +3,18 @@
 use crate::support::{Site, until};
 
 #[test]
+fn the_default_log_has_a_write_only_if_it_failed() {
+    let site = Site::new();
+    site.configure("");
+    let server = site.start();
+    assert_eq!(server.request("POST", "/write?db=accepted", "m v=1").status, 204);
+    assert_eq!(server.request("POST", "/write?db=refused", "m v=").status, 400);
+
+    until("the refusal is logged", || site.log().contains("db=refused"));
+    assert!(!site.log().contains("db=accepted"), "{}", site.log());
+}
+
+#[test]
 fn the_log_names_the_alert_and_the_authenticated_user_whatever_the_author() {
     let site = Site::new();
     site.configure("[auth]\nadmin-password = 'secret'\nbcrypt-cost = 4\n");

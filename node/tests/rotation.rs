@@ -1,6 +1,8 @@
 //! The procedures of docs/manual/operate/rotate-secrets.md, while alerts fire.
 
 use crate::support::{Server, Site, start_members, until};
+use std::io::Write;
+use std::net::TcpStream;
 use test_support::http::{self, Response};
 
 const NO_INFLUXDB: &str = "[[influxdb]]\nenabled = false\n";
@@ -53,6 +55,40 @@ impl Pager {
 fn apply_tree(site: &Site, pager: &Pager, secret: &str) {
     let tree = TREE.replace("URL", &format!("{}/{secret}", pager.0.url()));
     site.kapacitor(&["routes", "apply", &site.save("alertmanager.yml", &tree)]);
+}
+
+#[test]
+fn a_lost_password_is_reset_by_a_local_client() {
+    let site = Site::new();
+    let configure = |is_enabled: bool| {
+        let auth = "[auth]\nenabled = true\nadmin-password = 'lost'\nbcrypt-cost = 4\n";
+        site.configure(&format!("auth-enabled = {is_enabled}\n{auth}"));
+    };
+    let logs_in = |server: &Server, password: &str| {
+        server.request("GET", &format!("/kapacitor/v1/tasks?u=admin&p={password}"), "").status == 200
+    };
+
+    configure(true);
+    let server = site.start();
+    until("the administrator", || logs_in(&server, "lost"));
+    server.terminate();
+
+    configure(false);
+    let server = site.start();
+    let mut proxied = TcpStream::connect(("127.0.0.1", site.port())).expect("a connection");
+    let request =
+        "GET /kapacitor/v1/tasks HTTP/1.1\r\nHost: localhost\r\nVia: proxy\r\nConnection: close\r\n\r\n";
+    proxied.write_all(request.as_bytes()).expect("it is sent");
+    let response = std::io::read_to_string(proxied).expect("a response");
+    assert!(response.starts_with("HTTP/1.1 403"), "{response}");
+
+    let changed = server.request("PATCH", "/kapacitor/v1/users/admin", r#"{"password": "new"}"#);
+    assert!(changed.status < 300, "{}", changed.body);
+    server.terminate();
+
+    configure(true);
+    let server = site.start();
+    until("the new password", || logs_in(&server, "new"));
 }
 
 fn install(site: &Site, pager: &Pager) {

@@ -16,8 +16,7 @@ pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<
         dbrp => Some(json!([crate::dbrp::parse(dbrp).map_err(|why| Failure::Arguments(why.to_string()))?])),
     };
 
-    // Agents name no retention policy by default.
-    let usual = json!([{"db": set.database, "rp": "autogen"}, {"db": set.database, "rp": ""}]);
+    let usual = json!([{"db": set.database, "rp": "autogen"}]);
     let of_set = installed.iter().flatten().find_map(|task| task.get("dbrps")).unwrap_or(&usual);
 
     let mut files = Vec::new();

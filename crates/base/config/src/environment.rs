@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::problem::{Origin, Problem};
+use crate::reading::Reading;
 use crate::scalars::ValueError;
 use crate::setting::Table;
 use crate::suggest::nearest;
@@ -62,25 +63,22 @@ pub struct EnvWalk<'a> {
     /// Names of the variables that were applied.
     used: BTreeSet<String>,
     path: String,
-    problems: Vec<Problem>,
+    found: Reading,
 }
 
-/// Applies the environment to `root`. Returns problems and warnings.
-pub(crate) fn apply_environment(
-    root: &mut dyn Table,
-    environment: &Environment,
-) -> (Vec<Problem>, Vec<Problem>) {
+/// Applies the environment to `root`.
+pub(crate) fn apply_environment(root: &mut dyn Table, environment: &Environment) -> Reading {
     let mut walk = EnvWalk {
         environment,
         known_names: BTreeSet::new(),
         used: BTreeSet::new(),
         path: String::new(),
-        problems: Vec::new(),
+        found: Reading::default(),
     };
     walk.table(root, PREFIX);
 
-    let warnings = walk.unused();
-    (walk.problems, warnings)
+    walk.found.warnings = walk.unused();
+    walk.found
 }
 
 impl EnvWalk<'_> {
@@ -114,6 +112,7 @@ impl EnvWalk<'_> {
         self.known_names.insert(name.to_owned());
         let value = self.environment.get(name)?.to_owned();
         self.used.insert(name.to_owned());
+        self.found.given.insert(&self.path);
         Some(value)
     }
 
@@ -168,7 +167,7 @@ impl EnvWalk<'_> {
             message.push_str(&format!(": {why}"));
         }
 
-        self.problems.push(Problem {
+        self.found.problems.push(Problem {
             origin: Origin::Variable(name.to_owned()),
             key: self.path.clone(),
             message,

@@ -7,6 +7,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::problem::{Origin, Problem};
+use crate::reading::Reading;
 use crate::setting::{Field, Setting, Table};
 use crate::suggest::nearest;
 
@@ -15,14 +16,12 @@ use crate::suggest::nearest;
 pub struct FileWalk<'a> {
     text: &'a str,
     path: String,
-    pub(crate) problems: Vec<Problem>,
-    pub(crate) warnings: Vec<Problem>,
+    pub(crate) found: Reading,
 }
 
-/// Reads the whole text into `root`. Returns problems and warnings; with a problem the table
-/// holds what could be read.
-pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<Problem>) {
-    let mut walk = FileWalk { text, path: String::new(), problems: Vec::new(), warnings: Vec::new() };
+/// Reads the whole text into `root`. With a problem, the table holds what could be read.
+pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> Reading {
+    let mut walk = FileWalk { text, path: String::new(), found: Reading::default() };
     let (parsed, errors) = DeTable::parse_recoverable(text);
 
     // A broken line often causes errors in the next ones, so only the first is reported.
@@ -33,7 +32,7 @@ pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<
         walk.problem(span, format!("not valid TOML: {}", error.message()), help);
     }
 
-    if walk.problems.is_empty() {
+    if walk.found.problems.is_empty() {
         walk.table(root, parsed.get_ref());
     }
 
@@ -42,19 +41,20 @@ pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<
         Origin::Line(line) => line,
         _ => usize::MAX,
     };
-    walk.problems.sort_by_key(line);
-    walk.warnings.sort_by_key(line);
-    (walk.problems, walk.warnings)
+    walk.found.problems.sort_by_key(line);
+    walk.found.warnings.sort_by_key(line);
+    walk.found
 }
 
 /// Reads a value that does not come from a file, by the same rules.
 pub(crate) fn read_value(setting: &mut dyn Setting, field: &Field, value: toml::Value) -> Result<(), String> {
     let text = toml::Table::from_iter([(field.key.to_owned(), value)]).to_string();
-    let mut walk = FileWalk { text: &text, path: String::new(), problems: Vec::new(), warnings: Vec::new() };
+    let mut walk = FileWalk { text: &text, path: String::new(), found: Reading::default() };
     for (_, value) in DeTable::parse_recoverable(&text).0.get_ref() {
         setting.read(value, field, &mut walk);
     }
-    let messages: Vec<&str> = walk.problems.iter().map(|problem| problem.message.trim_start()).collect();
+    let messages: Vec<&str> =
+        walk.found.problems.iter().map(|problem| problem.message.trim_start()).collect();
     if messages.is_empty() { Ok(()) } else { Err(messages.join("; ")) }
 }
 
@@ -77,6 +77,7 @@ impl FileWalk<'_> {
 
             seen[index] = Some(name);
             self.inside(fields[index].key, |walk| {
+                walk.found.given.insert(&walk.path);
                 table.settings_mut()[index].read(value, &fields[index], walk);
             });
         }
@@ -117,7 +118,7 @@ impl FileWalk<'_> {
             let origin = Origin::Line(self.line(span.start));
             let message = format!("{key} has no effect: {}", retired.reason);
             let help = Some("remove it".to_owned());
-            self.warnings.push(Problem { origin, key, message, help });
+            self.found.warnings.push(Problem { origin, key, message, help });
             return;
         }
 
@@ -125,7 +126,7 @@ impl FileWalk<'_> {
             .map(|candidate| format!("did you mean {candidate}?"));
         let message = format!("unknown key {key}");
         let origin = Origin::Line(self.line(span.start));
-        self.problems.push(Problem { origin, key, message, help });
+        self.found.problems.push(Problem { origin, key, message, help });
     }
 
     pub(crate) fn wrong_type(&mut self, span: Range<usize>, wanted: &str, found: &DeValue<'_>) {
@@ -150,13 +151,18 @@ impl FileWalk<'_> {
     pub(crate) fn warn(&mut self, span: Range<usize>, message: &str, help: String) {
         let origin = Origin::Line(self.line(span.start));
         let key = self.path.clone();
-        self.warnings.push(Problem { origin, message: format!("{key} {message}"), key, help: Some(help) });
+        self.found.warnings.push(Problem {
+            origin,
+            message: format!("{key} {message}"),
+            key,
+            help: Some(help),
+        });
     }
 
     fn problem(&mut self, span: Range<usize>, message: String, help: Option<String>) {
         let origin = Origin::Line(self.line(span.start));
         let key = self.path.clone();
-        self.problems.push(Problem { origin, key, message, help });
+        self.found.problems.push(Problem { origin, key, message, help });
     }
 
     /// The line, from 1, of a byte offset.

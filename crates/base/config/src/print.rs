@@ -2,23 +2,24 @@
 
 use toml::Value;
 
+use crate::reading::GivenKeys;
 use crate::setting::{Field, Setting, Shape, Table};
 use crate::tables::Config;
 
-/// The configuration as TOML: every table, values as they are in force. Reading it again gives
-/// an equal configuration. Secrets are not hidden: the output is a file to start from.
-pub fn to_toml(config: &Config) -> String {
-    let mut printer = Printer { out: String::new(), annotated: false };
-    printer.table(config, "", 0);
+/// The configuration as TOML, with every table and the values in force. Secrets are not hidden: the output is a file to
+/// start from. Farad's own keys are comments unless they are `given`, so that a saved file follows later defaults.
+pub fn to_toml(config: &Config, given: &GivenKeys) -> String {
+    let mut printer = Printer { out: String::new(), annotated: false, given };
+    printer.table(config, &Place::default());
     printer.out
 }
 
 /// The defaults as TOML with the documentation of every table and key in comments, one element
 /// of each kind of list included as a comment.
 pub fn sample() -> String {
-    let mut printer = Printer { out: String::new(), annotated: true };
+    let mut printer = Printer { out: String::new(), annotated: true, given: &GivenKeys::default() };
     let config = Config { data_dir: "/var/lib/kapacitor".to_owned(), ..Config::default() };
-    printer.table(&config, "", 0);
+    printer.table(&config, &Place::default());
     printer.out
 }
 
@@ -31,29 +32,55 @@ fn has_element(list: &str) -> bool {
     })
 }
 
-struct Printer {
+struct Printer<'a> {
     out: String,
     annotated: bool,
+    given: &'a GivenKeys,
 }
 
-impl Printer {
+/// The position of a table in the configuration.
+#[derive(Default)]
+struct Place {
+    /// Dotted, and empty at the top.
+    path: String,
+    depth: usize,
+    /// Kapacitor does not have this table, nor any of its keys.
+    is_own: bool,
+}
+
+impl Place {
+    fn path_of(&self, key: &str) -> String {
+        if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
+    }
+
+    fn enter(&self, key: &str, field: &Field) -> Place {
+        Place { path: self.path_of(key), depth: self.depth + 1, is_own: self.is_own || field.own }
+    }
+}
+
+impl Printer<'_> {
     /// Writes plain values first: in TOML everything after a header belongs to it.
-    fn table(&mut self, table: &dyn Table, path: &str, depth: usize) {
+    fn table(&mut self, table: &dyn Table, place: &Place) {
         let settings = table.settings();
         let fields = || table.fields().iter().zip(&settings);
         for (field, setting) in fields() {
-            self.plain(field, *setting, depth);
+            self.plain(field, *setting, place);
         }
         for (field, setting) in fields() {
-            self.nested(field, *setting, path, depth);
+            self.nested(field, *setting, place);
         }
     }
 
-    fn plain(&mut self, field: &Field, setting: &dyn Setting, depth: usize) {
+    fn plain(&mut self, field: &Field, setting: &dyn Setting, place: &Place) {
+        let depth = place.depth;
         match setting.shape() {
             Shape::Plain(value) => {
                 self.doc(field, depth);
-                self.entry(field.key, &value, depth);
+                if (place.is_own || field.own) && !self.given.contains(&place.path_of(field.key)) {
+                    self.line(depth, &format!("# {} = {value}", field.key));
+                } else {
+                    self.entry(field.key, &value, depth);
+                }
             }
             Shape::Absent if self.annotated => {
                 self.doc(field, depth);
@@ -67,13 +94,15 @@ impl Printer {
         }
     }
 
-    fn nested(&mut self, field: &Field, setting: &dyn Setting, path: &str, depth: usize) {
-        let path = if path.is_empty() { field.key.to_owned() } else { format!("{path}.{}", field.key) };
+    fn nested(&mut self, field: &Field, setting: &dyn Setting, parent: &Place) {
+        let depth = parent.depth;
+        let place = parent.enter(field.key, field);
+        let path = &place.path;
         match setting.shape() {
             Shape::Plain(_) | Shape::Absent => {}
             Shape::Table(table) => {
                 self.header(field, &format!("[{path}]"), depth);
-                self.table(table, &path, depth + 1);
+                self.table(table, &place);
             }
             Shape::Tables(elements) => {
                 if elements.is_empty() && self.annotated {
@@ -81,7 +110,7 @@ impl Printer {
                 }
                 for element in elements {
                     self.header(field, &format!("[[{path}]]"), depth);
-                    self.table(element, &path, depth + 1);
+                    self.table(element, &place);
                 }
             }
             Shape::Map(entries) => {
@@ -93,10 +122,10 @@ impl Printer {
             Shape::TableMap(entries) => {
                 self.header(field, &format!("[{path}]"), depth);
                 for (key, table) in entries {
-                    let path = format!("{path}.{}", quoted_key(&key));
+                    let entry = place.enter(&quoted_key(&key), field);
                     self.blank();
-                    self.line(depth + 1, &format!("[{path}]"));
-                    self.table(table, &path, depth + 2);
+                    self.line(depth + 1, &format!("[{}]", entry.path));
+                    self.table(table, &entry);
                 }
             }
         }

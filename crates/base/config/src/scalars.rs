@@ -266,9 +266,9 @@ impl Setting for Option<i64> {
         }
 
         let mut number = self.unwrap_or_default();
-        let known = walk.problems.len();
+        let known = walk.found.problems.len();
         number.read(value, field, walk);
-        if walk.problems.len() == known {
+        if walk.found.problems.len() == known {
             *self = Some(number);
         }
     }

@@ -6,9 +6,10 @@ use std::{fs, io};
 use crate::environment::{Environment, apply_environment};
 use crate::file::read_file;
 use crate::problem::{Error, Origin, Problem};
+use crate::reading::{GivenKeys, Reading};
 use crate::setting::Setting;
 use crate::tables::Config;
-use crate::validate::validate;
+use crate::validate::{unused_password, validate};
 
 const SYSTEM_FILE: &str = "/etc/kapacitor/kapacitor.conf";
 
@@ -47,6 +48,7 @@ pub struct LoadedConfig {
     pub source: Option<PathBuf>,
     /// Problems that do not keep the server from starting.
     pub warnings: Vec<Problem>,
+    pub given: GivenKeys,
 }
 
 impl<'a> Search<'a> {
@@ -96,7 +98,7 @@ impl Config {
         }
 
         match config.complete(&text, search.env, search.flags) {
-            Ok((config, warnings)) => Ok(LoadedConfig { config, source, warnings }),
+            Ok(loaded) => Ok(LoadedConfig { source, ..loaded }),
             Err(problems) => Err(Error::Invalid { path: source, problems }),
         }
     }
@@ -104,20 +106,20 @@ impl Config {
     /// Reads a configuration from a string, without environment, for tools and tests.
     pub fn from_toml(text: &str) -> Result<(Config, Vec<Problem>), Error> {
         let completed = Config::default().complete(text, &Environment::default(), Flags::default());
-        completed.map_err(|problems| Error::Invalid { path: None, problems })
+        let loaded = completed.map_err(|problems| Error::Invalid { path: None, problems })?;
+        Ok((loaded.config, loaded.warnings))
     }
 
-    /// Applies file, environment and flags to these defaults, and checks the result. Returns it with its warnings.
+    /// Applies file, environment and flags to these defaults, and checks the result.
     fn complete(
         mut self,
         text: &str,
         env: &Environment,
         flags: Flags<'_>,
-    ) -> Result<(Config, Vec<Problem>), Vec<Problem>> {
-        let (mut problems, mut warnings) = read_file(&mut self, text);
-        let (more, unused) = apply_environment(&mut self, env);
-        problems.extend(more);
-        warnings.extend(unused);
+    ) -> Result<LoadedConfig, Vec<Problem>> {
+        let mut reading = read_file(&mut self, text);
+        reading.append(apply_environment(&mut self, env));
+        let Reading { problems, mut warnings, given } = reading;
 
         // Checks on values that could not be read would only repeat what is known.
         if !problems.is_empty() {
@@ -127,30 +129,28 @@ impl Config {
         self.apply_flags(flags);
         self.drop_blank_tables();
         self.fill();
-        warnings.extend(self.resolve_meta_node(text, env));
+        warnings.extend(self.resolve_meta_node(&given));
 
-        let findings = validate(&self);
+        let mut findings = validate(&self);
+        findings.errors.extend(unused_password(&self, &given));
         let help = Some("the section is disabled; fix this before you enable it".to_owned());
         warnings.extend(
             findings.in_disabled.into_iter().map(|problem| Problem { help: help.clone(), ..problem }),
         );
-        if findings.errors.is_empty() { Ok((self, warnings)) } else { Err(findings.errors) }
+        if !findings.errors.is_empty() {
+            return Err(findings.errors);
+        }
+        Ok(LoadedConfig { config: self, source: None, warnings, given })
     }
 
     /// With `http.auth-enabled`, a meta node enables an `[auth]` section that does not set `enabled`. Returns a warning
     /// if the section is disabled explicitly.
-    fn resolve_meta_node(&mut self, text: &str, env: &Environment) -> Option<Problem> {
+    fn resolve_meta_node(&mut self, given: &GivenKeys) -> Option<Problem> {
         if self.auth.enabled || self.auth.meta_addr.is_empty() || !self.http.auth_enabled {
             return None;
         }
 
-        // Only an explicit value changes the opposite default.
-        let mut opposite = Config::default();
-        opposite.auth.enabled = true;
-        read_file(&mut opposite, text);
-        apply_environment(&mut opposite, env);
-        self.auth.enabled = opposite.auth.enabled;
-
+        self.auth.enabled = !given.contains("auth.enabled");
         (!self.auth.enabled).then(|| Problem {
             origin: Origin::Check,
             key: "auth.meta-addr".to_owned(),

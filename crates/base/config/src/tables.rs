@@ -48,8 +48,8 @@ tables! {
         /// Starts without the overrides that were set through the API. Use it when an override prevents the
         /// server from starting.
         skip_config_overrides "skip-config-overrides": bool = false;
-        /// Retention policy of writes that specify none, such as Telegraf's. Set it to "autogen" for tasks
-        /// that read telegraf.autogen.
+        /// Retention policy of writes that specify none, such as Telegraf's. If empty, they reach the tasks that
+        /// read "autogen" or the empty policy.
         default_retention_policy "default-retention-policy": String = "";
 
         /// Alert topics.

@@ -5,10 +5,12 @@ mod addresses;
 mod discovery;
 mod handlers;
 mod notifications;
+mod password;
 mod secret;
 mod server;
 
 pub use notifications::check_external_url;
+pub(crate) use password::unused_password;
 
 use crate::problem::{Origin, Problem};
 use crate::setting::{Shape, Table};

@@ -14,6 +14,37 @@ fn load(text: &str) -> Result<(Config, Vec<String>), Vec<String>> {
 }
 
 #[test]
+fn the_keys_of_the_flush_interval_load_without_an_effect() {
+    let (config, warnings) = load("[farad]\nsync = 'interval'\nsync-interval = '1s'").unwrap();
+    assert_eq!(config, load("").unwrap().0);
+    assert!(
+        warnings.len() == 2 && warnings.iter().all(|warning| warning.contains("has no effect")),
+        "{warnings:?}"
+    );
+}
+
+#[test]
+fn a_password_needs_authentication_unless_it_is_being_reset() {
+    for (auth, http, starts) in [
+        ("", "auth-enabled = true", true),
+        ("", "", false),
+        ("enabled = true", "", false),
+        ("enabled = true", "auth-enabled = false", false),
+        ("enabled = true", "bind-address = '127.0.0.1:9092'", false),
+        ("", "auth-enabled = false\nbind-address = '127.0.0.1:9092'", false),
+        ("enabled = true", "auth-enabled = false\nbind-address = '127.0.0.1:9092'", true),
+    ] {
+        let text = format!("[auth]\nadmin-password = 'secret'\n{auth}\n[http]\n{http}");
+        match load(&text) {
+            Ok(_) => assert!(starts, "{text}"),
+            Err(problems) => {
+                assert!(!starts && problems[0].contains("auth-enabled = true"), "{text}: {problems:?}")
+            }
+        }
+    }
+}
+
+#[test]
 fn shapes_that_load() {
     let cases: &[(&str, &[(&str, &str)])] = &[
         (
@@ -113,14 +144,11 @@ fn shapes_that_load() {
             "[auth]\nenabled=false\nbcrypt-cost=0\ncache-expiration='0s'",
             &[("auth.bcrypt-cost", "10"), ("auth.cache-expiration", "\"0s\"")],
         ),
-        ("[logging]\nlevel=''", &[("logging.level", "\"DEBUG\"")]),
+        ("[logging]\nlevel=''", &[("logging.level", "\"INFO\"")]),
         ("[pagerduty]\nenabled=false\nurl=''\nservice-key=''", &[("pagerduty.url", "\"\"")]),
         ("[smtp]\nenabled=false\nhost=''\nport=0\nfrom=''", &[("smtp.port", "0")]),
         ("[[udp]]\nenabled=true\nbind-address=':1'", &[("udp[0].buffer", "1000")]),
-        (
-            "[farad]\nqueue-bytes-max='1MiB'\nsync='always'",
-            &[("farad.queue-bytes-max", "\"1MiB\""), ("farad.sync", "\"always\"")],
-        ),
+        ("[farad]\nqueue-bytes-max='1MiB'", &[("farad.queue-bytes-max", "\"1MiB\"")]),
     ];
 
     for (text, expected) in cases {
@@ -362,15 +390,18 @@ fn checks_of_values() {
     }
 }
 
-/// Telegraf names no retention policy, and tasks are defined on `telegraf.autogen`. It drops a batch after a 400.
 #[test]
-fn files_of_packages_suit_telegraf() {
+fn files_of_packages_differ_from_the_defaults_only_in_paths_and_addresses() {
+    let built_in = load("").unwrap().0;
     for name in ["docker", "packages"] {
         let path = format!("{}/../../../deploy/{name}/kapacitor.conf", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect("the file");
-        let (config, _) = Config::from_toml(&text).expect("a valid file");
-        assert_eq!(config.default_retention_policy, "autogen", "{name}");
-        assert!(config.farad.partial_writes, "{name}");
+        let (mut config, _) = Config::from_toml(&text).expect("a valid file");
+        config.data_dir.clone_from(&built_in.data_dir);
+        config.replay.dir.clone_from(&built_in.replay.dir);
+        config.storage.boltdb.clone_from(&built_in.storage.boltdb);
+        config.http.bind_address.clone_from(&built_in.http.bind_address);
+        assert_eq!(config, built_in, "{name}");
     }
 }
 

@@ -2,14 +2,29 @@
 
 use std::path::Path;
 
-use config::{Config, Error, format_duration, parse_duration, sample, to_toml};
+use config::{
+    Config, Environment, Error, GivenKeys, LoadedConfig, Search, format_duration, parse_duration, sample,
+    to_toml,
+};
 use proptest::prelude::*;
+
+fn load(text: &str, variables: &[(&str, &str)]) -> LoadedConfig {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let environment: Environment = variables.iter().copied().collect();
+    Config::load(&Search::new(Some(file.path()), &environment, None))
+        .unwrap_or_else(|error| panic!("{error}\n{text}"))
+}
+
+fn print(loaded: &LoadedConfig) -> String {
+    to_toml(&loaded.config, &loaded.given)
+}
 
 /// The printed defaults are kept as a file, so that no default changes unseen. `UPDATE=1` rewrites it.
 #[test]
 fn defaults_are_unchanged() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/defaults.toml");
-    let printed = to_toml(&Config::default());
+    let printed = to_toml(&Config::default(), &GivenKeys::default());
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&path, &printed).unwrap();
     }
@@ -18,7 +33,7 @@ fn defaults_are_unchanged() {
 
 #[test]
 fn sections_can_be_added_to_a_printed_configuration() {
-    let printed = to_toml(&Config { data_dir: "/d".into(), ..Config::default() });
+    let printed = to_toml(&Config { data_dir: "/d".into(), ..Config::default() }, &GivenKeys::default());
     let added = "[[udp]]\n[[slack]]\nenabled=true\nurl='http://s'\n[[mqtt]]\nname='m'\nenabled=true\nurl='tcp://m:1'\n";
     let (config, _) = Config::from_toml(&(printed + added)).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!((config.udp.len(), config.slack.len(), config.mqtt.len()), (1, 1, 1));
@@ -36,14 +51,33 @@ fn a_printed_configuration_loads_again() {
         "data_dir='/d'\n[[kafka]]\nsasl-version=0\n[kubernetes]\nid='x'\n[zenoss.severity-map]\nok=5",
         "data_dir='/d'\n[[static-discovery]]\nid='s'\n[static-discovery.labels]\na='b'\n[[azure]]\nid='a'\n[[udp]]\n[[graphite]]\n[farad]\nmax-body-bytes=12345",
     ] {
-        let (config, _) = Config::from_toml(text).unwrap_or_else(|error| panic!("{text}: {error}"));
-        let printed = to_toml(&config);
-        let (again, warnings) =
-            Config::from_toml(&printed).unwrap_or_else(|error| panic!("{error}\n{printed}"));
-        assert_eq!(again, config, "{printed}");
-        assert_eq!(warnings, []);
-        assert_eq!(to_toml(&again), printed);
+        let loaded = load(text, &[]);
+        let printed = print(&loaded);
+        let again = load(&printed, &[]);
+        assert_eq!(again.config, loaded.config, "{printed}");
+        assert_eq!(again.warnings, []);
+        assert_eq!(print(&again), printed);
     }
+}
+
+#[test]
+fn own_keys_are_comments_unless_they_are_set() {
+    let text = "data_dir='/d'\n[farad]\npartial-writes=true\n[[prometheus]]\nurl='http://p'";
+    let variables = [("KAPACITOR_CLUSTER_SHARDS", "0"), ("KAPACITOR_PROMETHEUS_0_TIMEOUT", "1s")];
+    let loaded = load(text, &variables);
+    let printed = print(&loaded);
+    for line in [
+        "partial-writes = true",
+        "shards = 0",
+        "timeout = \"1s\"",
+        "# write-timeout = \"30s\"",
+        "# concurrency = 32",
+        "# max-connections-per-client = 4096",
+        "log-enabled = true",
+    ] {
+        assert!(printed.contains(&format!("\n  {line}\n")), "{line} is missing from:\n{printed}");
+    }
+    assert_eq!(load(&printed, &[]).config, loaded.config);
 }
 
 #[test]
@@ -72,7 +106,7 @@ proptest! {
         // Alone, as a duration, and in the middle of a good file.
         let _ = Config::from_toml(&text);
         let _ = parse_duration(&text);
-        let mut file = to_toml(&Config::default());
+        let mut file = to_toml(&Config::default(), &GivenKeys::default());
         let mut at = at.min(file.len());
         while !file.is_char_boundary(at) {
             at -= 1;

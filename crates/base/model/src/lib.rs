@@ -26,7 +26,7 @@ pub use mask::Mask;
 pub use prefetch::prefetch;
 pub use row::Row;
 pub use rows::{Field, OriginColumn, Rows, TagColumn};
-pub use series::{Entry, NamedWrite, Origin, Series, SeriesTable, SourceRun};
+pub use series::{AUTOGEN, Entry, NamedWrite, Origin, Series, SeriesTable, SourceRun, policy_covers};
 pub use tags::TagSet;
 pub use value::{Kind, Value};
 

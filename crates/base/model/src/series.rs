@@ -13,6 +13,15 @@ pub struct Origin {
     pub name: Name,
 }
 
+/// The retention policy that InfluxDB gives a new database.
+pub const AUTOGEN: &str = "autogen";
+
+/// Whether a reader of the retention policy `read` gets the points of `written`. Agents usually name no policy, and
+/// scripts usually read [`AUTOGEN`], so that one also covers the empty policy.
+pub fn policy_covers(read: &str, written: &str) -> bool {
+    read == written || (read == AUTOGEN && written.is_empty())
+}
+
 #[derive(Clone, Debug)]
 pub struct Series {
     pub origin: Arc<Origin>,

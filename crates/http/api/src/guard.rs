@@ -4,6 +4,7 @@ pub mod cookies;
 mod credentials;
 
 use crate::body;
+use crate::host_access::Locality;
 use crate::pages;
 use crate::query;
 use crate::reply::Reply;
@@ -33,6 +34,27 @@ const REVOKED_CHECK: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 struct SignOn {
     at: Time,
+}
+
+/// Serves only local clients. A server has a password without authentication only so that its operator can reset it.
+pub async fn during_password_reset(
+    State(server): State<Arc<Server>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (parts, mut body) = request.into_parts();
+    let client = parts.extensions.get::<Client>().cloned().unwrap_or_else(Client::unknown);
+    let settings = &server.settings;
+    let Locality::Remote(reason) = Locality::of(&parts, client.address(), &settings.auth, &settings.origins)
+    else {
+        return next.run(Request::from_parts(parts, body)).await;
+    };
+
+    body::drain_refused(&parts.headers, &mut body).await;
+    let why = format!(
+        "only local clients are served while admin-password is set without auth-enabled, and {reason}"
+    );
+    Reply::from(AuthError::Forbidden(why)).closing().into_response()
 }
 
 /// Lets a request through to its route when its user may make it.

@@ -246,10 +246,14 @@ fn api_routes() -> Vec<Route> {
 /// `pages` are the routes of the console. Lists and descriptions of the API leave them out.
 pub fn router(server: Arc<Server>, pages: Vec<Route>) -> Router {
     let router = router_of(ROUTES.iter().cloned().chain(pages), server.clone());
-    if !server.settings.auth.required {
-        return router;
+    let auth = &server.settings.auth;
+    if auth.required {
+        return router.layer(middleware::from_fn_with_state(server, guard));
     }
-    router.layer(middleware::from_fn_with_state(server, guard))
+    if !auth.admin_password.is_empty() {
+        return router.layer(middleware::from_fn_with_state(server, crate::guard::during_password_reset));
+    }
+    router
 }
 
 /// For the port of `[opentsdb]`. A client that may write there must not reach the API.

@@ -408,15 +408,12 @@ stream
     }
 
     #[test]
-    fn points_without_a_policy_are_read_whatever_their_default_is() {
+    fn points_without_a_policy_are_read_as_autogen() {
         let mut start = start(("f", Value::Float(1.0)), &[("limit", "1")]);
         start.measurements[0].rp.clear();
         start.query = start.query.with("rp", "");
         let script = start.rule().expect("a rule").script;
-        assert!(
-            script.starts_with("dbrp \"telegraf\".\"autogen\"\n\ndbrp \"telegraf\".\"\"\n\nstream\n"),
-            "{script}"
-        );
+        assert!(script.starts_with("dbrp \"telegraf\".\"autogen\"\n\nstream\n"), "{script}");
         assert_eq!(tick::format(&tick::parse(&script).expect("valid")), script);
     }
 

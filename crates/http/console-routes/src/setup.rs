@@ -110,11 +110,7 @@ async fn install_set(submission: &Submission, set: &Set, source: &Measurement) -
         }
     }
 
-    let dbrps: Vec<Dbrp> = source
-        .policies()
-        .into_iter()
-        .map(|rp| Dbrp { db: source.db.as_str().into(), rp: rp.into() })
-        .collect();
+    let dbrps = vec![Dbrp { db: source.db.as_str().into(), rp: source.policy().into() }];
 
     for (id, file) in set.tasks {
         if engine.catalog().task(id).is_some() {

@@ -3,7 +3,7 @@
 use crate::{MemberId, Outcome, Rejection, TaskKind};
 use alert_types::Table;
 use alert_types::check_task_id;
-use model::{Name, Origin, Time};
+use model::{Name, Origin, Time, policy_covers};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
@@ -68,7 +68,7 @@ pub struct Selector {
 impl Selector {
     pub fn selects(&self, origin: &Origin) -> bool {
         self.db == origin.db
-            && self.rp == origin.rp
+            && policy_covers(&self.rp, &origin.rp)
             && self.measurement.as_ref().is_none_or(|measurement| *measurement == origin.name)
     }
 
@@ -78,8 +78,13 @@ impl Selector {
             (Some(ours), Some(theirs)) if ours != theirs => return None,
             (ours, theirs) => ours.as_ref().or(theirs.as_ref()),
         };
-        let is_same_place = self.db == other.db && self.rp == other.rp;
-        is_same_place.then(|| Selector { measurement: narrower.cloned(), ..self.clone() })
+        let rp = if policy_covers(&self.rp, &other.rp) { &other.rp } else { &self.rp };
+        let is_same_place = self.db == other.db && policy_covers(&other.rp, rp);
+        is_same_place.then(|| Selector {
+            db: self.db.clone(),
+            rp: rp.clone(),
+            measurement: narrower.cloned(),
+        })
     }
 }
 

@@ -58,7 +58,7 @@ impl Engine {
     /// Begins a write. An empty `rp` is the default retention policy.
     pub fn write(&self, db: &str, rp: &str, precision: Precision) -> Write<'_> {
         let lacks_policy = rp.is_empty();
-        let rp = if lacks_policy { &self.host.options.default_retention_policy } else { rp };
+        let rp = if lacks_policy { self.default_policy(db) } else { rp };
         Write {
             engine: self,
             database: self.host.router.database(db, rp),
@@ -74,6 +74,14 @@ impl Engine {
             lacks_policy,
             waited: Duration::ZERO,
         }
+    }
+
+    fn default_policy(&self, db: &str) -> &str {
+        let configured = &self.host.options.default_retention_policy;
+        if configured.is_empty() && self.cluster.is_some() && !self.catalog().has_version_6() {
+            return self.host.router.policy_in_version_5(db);
+        }
+        configured
     }
 
     /// Begins an attempt, for [`Write::deduplicate_retry`].

@@ -437,6 +437,44 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn points_without_a_policy_reach_the_readers_of_autogen_once() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open(dir.path()).await;
+    let write = async |rp: &str, value: u32| {
+        let mut write = member.engine.write("db", rp, line::Precision::Second);
+        write.feed(format!("m v={value} 1\n").as_bytes());
+        write.finish().await.expect("it is accepted");
+    };
+    // The router then knows the database before it knows the tasks.
+    write("", 5000).await;
+
+    let cases: [(&str, &[&str], &str, u32); 5] = [
+        ("autogen", &["autogen"], "", 11),
+        ("empty", &[""], "", 1),
+        ("both", &["autogen", ""], "", 11),
+        ("other", &["other"], "", 100),
+        ("filtered", &["autogen", "other"], ".retentionPolicy('autogen')", 11),
+    ];
+    for (id, policies, filter, _) in cases {
+        let dbrps: String = policies.iter().map(|rp| format!("dbrp \"db\".\"{rp}\"\n")).collect();
+        let script = format!("{dbrps}stream|from(){filter}|cumulativeSum('v').as('sum')|httpOut('sum')");
+        let task =
+            engine::NewTask { id: id.to_owned(), script, status: Status::Enabled, ..Default::default() };
+        member.engine.create_task(task).await.expect("it is valid");
+    }
+
+    for (rp, value) in [("other", 100), ("autogen", 10), ("", 1)] {
+        write(rp, value).await;
+    }
+    for (id, .., sum) in cases {
+        let rows = member.rows(id, "sum").await;
+        assert!(rows.len() == 1 && rows[0].ends_with(&format!(",{sum}]]}}")), "{id}: {rows:?}");
+    }
+    assert!(member.engine.stats().unread.is_empty());
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn points_that_miss_their_tasks_for_want_of_a_policy_are_counted() {
     let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;

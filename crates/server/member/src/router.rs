@@ -45,7 +45,7 @@ struct RunningTasks {
     by_id: BTreeMap<Name, Arc<Task>>,
     /// The sum of their [`Task::bytes`].
     bytes: usize,
-    /// The ids of the tasks that were given each database and retention policy.
+    /// The ids of the tasks that each database and retention policy can reach.
     by_database: BTreeMap<Name, BTreeMap<Name, BTreeSet<Name>>>,
 }
 
@@ -53,7 +53,7 @@ impl RunningTasks {
     /// Adds, replaces or removes a task, and returns the previous one.
     fn replace(&mut self, id: &Name, task: Option<Arc<Task>>) -> Option<Arc<Task>> {
         let before = self.by_id.remove(id);
-        for (db, rp) in before.iter().flat_map(|before| &before.dbrps) {
+        for (db, rp) in &before.as_deref().map(Task::inputs).unwrap_or_default() {
             let Some(policies) = self.by_database.get_mut(db) else { continue };
             if policies.get_mut(rp).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
                 policies.remove(rp);
@@ -65,7 +65,7 @@ impl RunningTasks {
 
         self.bytes -= before.as_ref().map_or(0, |before| before.bytes);
         if let Some(task) = task {
-            for (db, rp) in task.dbrps.iter().cloned() {
+            for (db, rp) in task.inputs() {
                 self.by_database.entry(db).or_default().entry(rp).or_default().insert(id.clone());
             }
             self.bytes += task.bytes;
@@ -130,8 +130,8 @@ impl Router {
         // Held throughout, so that a new database has either the previous task or this one.
         let databases = self.databases.read();
         let before = self.tasks.write().replace(id, task.clone());
-        let dbrps: BTreeSet<_> = before.iter().chain(&task).flat_map(|task| &task.dbrps).collect();
-        for (db, rp) in dbrps {
+        let inputs: BTreeSet<_> = before.iter().chain(&task).flat_map(|task| task.inputs()).collect();
+        for (db, rp) in inputs {
             if let Some(database) = databases.get(&(db.to_string(), rp.to_string())) {
                 database.lock().replace_task(before.as_deref(), task.as_deref());
             }
@@ -148,6 +148,18 @@ impl Router {
         let tasks = self.tasks.read();
         let policies = tasks.by_database.get(db).filter(|policies| !policies.contains_key(rp))?;
         policies.keys().next().cloned()
+    }
+
+    /// The retention policy for a write that names none, while the cluster has version 5. Its members give such points
+    /// only to tasks that declare the empty policy, and its images and packages had the default policy `autogen`.
+    pub fn policy_in_version_5(&self, db: &str) -> &'static str {
+        let tasks = self.tasks.read();
+        let all_declare = |policy: &str| {
+            let declares =
+                |task: &Arc<Task>| task.dbrps.iter().any(|(own, rp)| **own == *db && **rp == *policy);
+            tasks.of_database(db, "").all(declares)
+        };
+        if all_declare(model::AUTOGEN) && !all_declare("") { model::AUTOGEN } else { "" }
     }
 
     /// Replaces the set of active recordings.
@@ -281,14 +293,17 @@ impl Database {
     /// Keeps the index unless a measurement in it gains or loses a destination.
     fn replace_task(&mut self, before: Option<&Task>, now: Option<&Task>) {
         let Routes { db, rp, destinations, numbers, .. } = &mut self.routes;
+        let input = (db.clone(), rp.clone());
+        let before = before.filter(|task| task.inputs().contains(&input));
+        let now = now.filter(|task| task.inputs().contains(&input));
+
         let mut is_stale = false;
         // Adding comes first, so that a destination that both have stays.
         let changes =
             [(now, Destinations::add as fn(&mut _, &_, &_) -> bool), (before, Destinations::remove)];
         for (task, change) in changes.into_iter().filter_map(|(task, change)| Some((task?, change))) {
-            for (.., measurement) in
-                task.selections().filter(|selection| (selection.0, selection.1) == (db, rp))
-            {
+            for source in task.sources.iter().filter(|source| source.reads_from(db, rp)) {
+                let measurement = source.measurement.as_ref();
                 let is_changed = change(destinations, task, measurement.map_or("", |name| name));
                 // Measurements for whose names there was no memory share the empty one.
                 is_stale |= is_changed

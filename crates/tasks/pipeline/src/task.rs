@@ -22,6 +22,7 @@ use model::{Level, Name, Origin, Time};
 use prometheus_rules::Rules;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use crate::node::needs::{AlertTopics, InlineHandler};
@@ -370,6 +371,14 @@ impl Task {
         self.in_dbrps(origin) && self.sources.iter().any(|source| source.matches(origin))
     }
 
+    /// The databases and retention policies of the writes that can reach the task. Beside its own, these are the empty
+    /// policies that its own [cover](model::policy_covers).
+    pub fn inputs(&self) -> BTreeSet<(Name, Name)> {
+        let covering = self.dbrps.iter().filter(|(_, rp)| model::policy_covers(rp, ""));
+        let without_policy = covering.map(|(db, _)| (db.clone(), Name::from("")));
+        self.dbrps.iter().cloned().chain(without_policy).collect()
+    }
+
     /// The databases, retention policies and measurements that a stream task reads. No measurement means all.
     pub fn selections(&self) -> impl Iterator<Item = (&Name, &Name, Option<&Name>)> {
         let sources = |(db, rp)| self.sources.iter().filter(move |source| source.reads_from(db, rp));
@@ -406,9 +415,9 @@ impl Task {
             .filter_map(|alert| self.names.iter().position(|name| **name == *alert.node))
     }
 
-    /// True if the task was given that database and retention policy.
+    /// True if the task's databases and retention policies cover that origin.
     pub fn in_dbrps(&self, origin: &Origin) -> bool {
-        self.dbrps.iter().any(|(db, rp)| *db == origin.db && *rp == origin.rp)
+        self.dbrps.iter().any(|(db, rp)| *db == origin.db && model::policy_covers(rp, &origin.rp))
     }
 
     /// Records a failure in a shard. Only the first one is kept.

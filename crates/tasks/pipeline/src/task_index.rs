@@ -169,12 +169,11 @@ impl TaskIndex {
             return Vec::new();
         }
 
+        let inputs = task.inputs();
         let mut found: BTreeMap<(&Name, &Name, Option<&Name>), Vec<usize>> = BTreeMap::new();
         for (number, source) in task.sources.iter().enumerate() {
-            for (db, rp) in task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)) {
-                let sources = found.entry((db, rp, source.measurement.as_ref())).or_default();
-                sources.push(number);
-                sources.dedup();
+            for (db, rp) in inputs.iter().filter(|(db, rp)| source.reads_from(db, rp)) {
+                found.entry((db, rp, source.measurement.as_ref())).or_default().push(number);
             }
         }
 

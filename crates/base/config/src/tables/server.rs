@@ -33,8 +33,8 @@ tables! {
         session_idle_timeout "session-idle-timeout": Duration = minutes(60), own;
         /// How long a login to the console lasts in total.
         session_lifetime "session-lifetime": Duration = minutes(720), own;
-        /// Password of the user "admin", which is created if authentication is enabled and no administrator
-        /// exists.
+        /// Password of the user "admin", which is created if no administrator exists. Requires
+        /// http.auth-enabled.
         admin_password "admin-password": String = "", own, redacted;
         /// host:port of an InfluxDB Enterprise meta node that manages the users instead. Ignored if enabled is set
         /// to false.
@@ -93,9 +93,9 @@ tables! {
         bind_address "bind-address": String = ":9092";
         /// Requires authentication for requests.
         auth_enabled "auth-enabled": bool = false;
-        /// Logs each request.
+        /// Logs each request, except successful writes of points.
         log_enabled "log-enabled": bool = true;
-        /// Logs the size of each write, for debugging.
+        /// Logs each write and its size, for debugging.
         write_tracing "write-tracing": bool = false;
         /// Allows /debug/pprof without authentication.
         pprof_enabled "pprof-enabled": bool = false;

@@ -11,7 +11,7 @@ use crate::reply::memory::Share;
 use crate::reply::{Content, Reply, gzip};
 use crate::routes;
 use crate::state::Server;
-use auth::Client;
+use auth::{Client, permissions};
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
@@ -106,6 +106,7 @@ pub async fn handle(
     let gzip = gzip::is_accepted(request.headers());
     let id = request_id(server.node);
     let is_page = pages::is_page(request.uri().path());
+    let is_write = permissions::resource(request.uri().path()) == permissions::WRITE;
     let is_ping = request.uri().path() == "/kapacitor/v1/ping";
     let client = Client::new(peer);
     request.extensions_mut().insert(client.clone());
@@ -147,7 +148,9 @@ pub async fn handle(
         }
     }
 
-    if let Some(access) = access {
+    // A fleet's writes would fill the log with gigabytes a day.
+    let is_routine = is_write && status.is_success() && !server.settings.write_tracing;
+    if let Some(access) = access.filter(|_| !is_routine) {
         access.log(status, &id, user);
     }
     if let Ok(id) = HeaderValue::from_maybe_shared(Bytes::from(id)) {

@@ -143,7 +143,7 @@ impl Template {
 
     /// The script ends with its alert node, as all templates do.
     pub fn rule(&self, measurement: &Measurement, query: &Query, errors: &mut Errors) -> Rule {
-        let mut script = measurement.dbrps();
+        let mut script = measurement.dbrp();
         let mut copied = 0;
         for variable in &self.variables {
             match variable.literal(measurement, query) {

@@ -55,7 +55,7 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         .stateChangesOnly()
         .topic({})
 ",
-        measurement.dbrps(),
+        measurement.dbrp(),
         quote(&measurement.name),
         reference(field),
         limit::in_script(&limit),

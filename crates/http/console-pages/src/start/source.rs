@@ -55,18 +55,14 @@ pub fn remark(why: Option<&String>) -> Html {
 }
 
 impl Measurement {
-    /// The retention policies that a task should read.
-    pub fn policies(&self) -> Vec<&str> {
-        // Points without a policy get one as soon as `default-retention-policy` is set.
-        if self.rp.is_empty() { vec!["autogen", ""] } else { vec![&self.rp] }
+    /// The retention policy that a task should read.
+    pub fn policy(&self) -> &str {
+        if self.rp.is_empty() { model::AUTOGEN } else { &self.rp }
     }
 
-    /// The `dbrp` statements of a script that reads it.
-    pub(super) fn dbrps(&self) -> String {
-        self.policies()
-            .iter()
-            .map(|rp| format!("dbrp {}.{}\n\n", reference(&self.db), reference(rp)))
-            .collect()
+    /// The `dbrp` statement of a script that reads it.
+    pub(super) fn dbrp(&self) -> String {
+        format!("dbrp {}.{}\n\n", reference(&self.db), reference(self.policy()))
     }
 
     /// A valid name for a task, made of the measurement's name and `what`.

@@ -33,9 +33,9 @@ impl Evidence<'_> {
     }
 
     /// Samples of the measurement that a source names. Empty if none has arrived.
-    fn samples<'s>(&'s self, source: &'s Source) -> impl Iterator<Item = &'s Measurement> + Clone {
-        let read = self.task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp));
-        read.filter_map(|(db, rp)| self.arrivals.get(&(db.clone(), rp.clone(), source.measurement.clone()?)))
+    fn samples<'s>(&'s self, source: &'s Source) -> impl Iterator<Item = &'s Measurement> {
+        let read = self.task.inputs().into_iter().filter(|(db, rp)| source.reads_from(db, rp));
+        read.filter_map(|(db, rp)| self.arrivals.get(&(db, rp, source.measurement.clone()?)))
     }
 
     fn sources_above(&self, node: usize) -> Vec<&Source> {

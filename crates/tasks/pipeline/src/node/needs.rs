@@ -54,7 +54,7 @@ impl Source {
     }
 
     pub fn reads_from(&self, db: &Name, rp: &Name) -> bool {
-        is(&self.db, db) && is(&self.rp, rp)
+        is(&self.db, db) && self.rp.as_ref().is_none_or(|read| model::policy_covers(read, rp))
     }
 }
 

@@ -16,7 +16,7 @@ const KEEPING_FIELDS: [&str; 4] = ["from", "groupBy", "where", "window"];
 
 /// Why a source that has had no point will get none.
 pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> Option<String> {
-    let places: Vec<_> = task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
+    let places: Vec<_> = task.inputs().into_iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
     let is_read =
         |written: &&Ingress| places.iter().any(|(db, rp)| **db == *written.db && **rp == *written.rp);
     let (here, elsewhere): (Vec<&Ingress>, Vec<&Ingress>) = ingress.iter().partition(is_read);
