@@ -209,6 +209,7 @@ impl Member {
         }
 
         addresses.remove(&self.me());
+        self.limit_clear_text();
         self.network.set_addresses(addresses);
         let seen = self.network.seen();
 
