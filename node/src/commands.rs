@@ -250,6 +250,7 @@ fn serve(flags: &ParsedFlags) -> Result<(), String> {
         });
     }
 
+    http_client::allow_configured_hosts(&handler::configured_hosts(&loaded.config));
     let networks = flags.text("blacklist-cidrs");
     if !networks.is_empty() {
         http_client::block(networks).map_err(|error| format!("run: flag error: {error}"))?;

@@ -7,6 +7,7 @@
 //! defaults. [`Overrides`] are set through the API and take precedence. All of these use the single
 //! declaration of each section in `tables`.
 
+pub mod address;
 mod collections;
 mod duration;
 mod environment;

@@ -45,13 +45,16 @@ pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     let patch = go_json::read(&body).and_then(Patch::read);
     let patch = patch.map_err(|why| Reply::bad_request(&format!("invalid patch json: {why}")))?;
 
-    let HandlerSpec { id: _, kind, options, matching } = &before;
+    // A patch can copy and test values, so it applies to the handler as responses show it.
+    let HandlerSpec { kind, matching, .. } = &before;
+    let options = handler::shown_options(&before);
     let mut document =
         json!({"id": id, "topic": topic, "kind": &**kind, "options": options, "match": matching});
     patch.apply(&mut document).map_err(|why| Reply::bad_request(&format!("failed to apply patch: {why}")))?;
 
-    let request = read(&document)
+    let mut request = read(&document)
         .map_err(|why| Reply::bad_request(&format!("failed to unmarshal patched json: {why}")))?;
+    handler::restore_secrets(&mut request.spec, &before);
 
     // A patch that removes the topic does not change it.
     let moved = !request.topic.is_empty() && request.topic != topic;
