@@ -1,17 +1,7 @@
 //! Programs written against a release keep working: every line under `interface/COMMIT/` must still hold. Additions
 //! pass; removals, renames and changed types fail.
-//!
-//! At a release, pin what it added:
-//!
-//! ```text
-//! cargo build --workspace --bins
-//! FARAD_PIN_INTERFACE=$(git rev-parse --short=8 HEAD) cargo test --workspace --test node interface::
-//! ```
-//!
-//! This creates a new directory with the lines that no earlier release has. Existing directories never change.
 
 use crate::surface::{ANY, Facts, commands, deploy, keys, metrics, routes, scenario, source};
-use std::fs;
 
 const SNAPSHOTS: &str = "node/tests/interface";
 
@@ -46,7 +36,6 @@ fn broken<'a>(pinned: &'a str, current: &Facts) -> Vec<&'a str> {
 #[test]
 fn nothing_that_a_release_offered_is_removed() {
     let current = current();
-    let mut added = current.clone();
     let mut report = String::new();
     let snapshots = source::files(SNAPSHOTS, ".txt");
     for file in &snapshots {
@@ -57,34 +46,17 @@ fn nothing_that_a_release_offered_is_removed() {
         if !broken.is_empty() {
             report.push_str(&format!("\n{file}:\n    {}\n", broken.join("\n    ")));
         }
-
-        for fact in pinned.lines() {
-            added[area].1.remove(fact);
-        }
     }
 
     assert!(
         report.is_empty(),
         "This build breaks programs written against a release. These lines no longer hold:\n{report}\n\
-         Restore them; a new name may be added beside the old one. Do not edit the snapshots."
+         Restore them. If users gain from the change, delete the lines, and put the upgrade step in the changelog."
     );
-
-    if let Ok(release) = std::env::var("FARAD_PIN_INTERFACE") {
-        return pin(&release, &added);
-    }
 
     for (area, _) in &current {
         let is_pinned = snapshots.iter().any(|file| file.ends_with(&format!("/{area}.txt")));
         assert!(is_pinned, "{SNAPSHOTS} has no snapshot of {area}");
-    }
-}
-
-fn pin(release: &str, added: &[(&str, Facts)]) {
-    let directory = source::path(SNAPSHOTS).join(release);
-    fs::create_dir(&directory).unwrap_or_else(|error| panic!("cannot pin {release}: {error}"));
-    for (area, facts) in added.iter().filter(|(_, facts)| !facts.is_empty()) {
-        let lines: String = facts.iter().flat_map(|fact| [fact.as_str(), "\n"]).collect();
-        fs::write(directory.join(format!("{area}.txt")), lines).expect("written");
     }
 }
 

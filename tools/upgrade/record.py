@@ -1,4 +1,4 @@
-"""Records the stored directories of a release with that release's own binaries, and the files that it shipped.
+"""Records the stored directories of a release with that release's own binaries.
 
     record.py --bin DIR --release COMMIT [KIND...]
 
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import incidents
-import shipped
+import rule_groups
 import workload
 from releases import Release, releases
 from servers import Failure, Server, compile_library, wait_until
@@ -89,6 +89,12 @@ def define(server: Server, url: str, storage_format: int) -> None:
         return
     for name, script in workload.format_4_tasks(url).items():
         create_task(server, name, script)
+    if storage_format < 5:
+        return
+    server.call("PUT", "/tables/classes", {"rows": workload.CLASSES})
+    for name, script in workload.format_5_tasks().items():
+        create_task(server, name, script)
+    server.call("PUT", f"/rules/{rule_groups.FILE}", {"groups": rule_groups.groups()})
 
 
 def prepare_format_4(installation: Installation) -> None:
@@ -234,6 +240,9 @@ def probes(installation: Installation) -> list[str]:
         found += ["/tables", "/tables/limits", "/tables/owners"]
     if installation.manifest["format"] >= 4:
         found += ["/trial", "/tables/loaded"]
+    if installation.manifest["format"] >= 5:
+        found += ["/tables/classes", "/rules", f"/rules/{rule_groups.FILE}"]
+        found += [f"/alerts/timeline?id={case}/a" for case in incidents.cases_of(5)]
     return found
 
 
@@ -356,8 +365,6 @@ def main() -> None:
     release = known[options.release]
     if unknown := set(options.kinds) - set(kinds_of(release)):
         parser.error(f"{release.commit} has no kind {', '.join(sorted(unknown))}")
-    if not shipped.archive_of(release).exists():
-        shipped.record(release)
     for kind in options.kinds or kinds_of(release):
         archive = record(options.bin.resolve(), release, kind)
         print(f"{archive.name}: {archive.stat().st_size} bytes")

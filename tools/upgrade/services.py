@@ -1,4 +1,4 @@
-"""Mocks of the HTTP services that tasks call: alert receivers, InfluxDB, a sideload source and three autoscalers."""
+"""Mocks of the HTTP services that tasks call: alert receivers, InfluxDB, Prometheus, a sideload source and three autoscalers."""
 
 import calendar
 import contextlib
@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 import receivers
+import rule_groups
 from servers import wait_until
 
 PORT = 19100
@@ -79,6 +80,11 @@ class Services(ThreadingHTTPServer):
             return 200, influxql_result((parse_qs(query) | parse_qs(body))["q"][0])
         if path == "/api/v2/query":
             return 200, FLUX_RESULT
+        if path == f"{rule_groups.PATH}/api/v1/query":
+            form = parse_qs(body)
+            return 200, rule_groups.instant_result(form["query"][0], form["time"][0])
+        if path == f"{rule_groups.PATH}/api/v1/write":
+            return 204, ""
         if path == "/thresholds":
             return 200, {"h1": {"threshold": self.threshold}, "h2": {"threshold": self.threshold + 1}}
         if path.startswith("/points"):
@@ -124,7 +130,8 @@ class Handler(BaseHTTPRequestHandler):
     server: Services
 
     def serve(self) -> None:
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        # The body of a remote write is binary.
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode(errors="replace")
         if self.server.outage and "stalled" in self.path + body:
             self.server.closed.wait()
             return

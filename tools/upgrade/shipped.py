@@ -1,19 +1,16 @@
-"""Records the examples, configuration files and rule tests that a release shipped.
+"""Records the examples, configuration files and rule tests that the last release shipped.
 
-    shipped.py COMMIT
-
-They are copied from git into an archive, so that the tests need no history. record.py does this too.
+They are copied from git into an archive, so that the tests need no history.
 """
 
-import argparse
 import subprocess
 from fnmatch import fnmatch
 from pathlib import Path
 
-from releases import Release, releases
+from releases import releases
 from servers import REPOSITORY
 
-ARCHIVES = Path(__file__).resolve().parent / "shipped"
+ARCHIVE = Path(__file__).resolve().with_name("shipped.tar.gz")
 
 # A star also matches slashes.
 PATTERNS = (
@@ -32,23 +29,11 @@ PATTERNS = (
 )
 
 
-def archive_of(release: Release) -> Path:
-    return ARCHIVES / f"{release.commit}.tar.gz"
-
-
-def record(release: Release) -> Path:
-    tree = subprocess.check_output(["git", "ls-tree", "-r", "--name-only", release.commit], cwd=REPOSITORY, text=True)
-    paths = [path for path in tree.splitlines() if any(fnmatch(path, pattern) for pattern in PATTERNS)]
-    archive = archive_of(release)
-    subprocess.run(["git", "archive", f"--output={archive}", release.commit, *paths], cwd=REPOSITORY, check=True)
-    return archive
-
-
 def main() -> None:
-    known = {release.commit: release for release in releases()}
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("release", choices=known)
-    print(record(known[parser.parse_args().release]))
+    commit = releases()[-1].commit
+    tree = subprocess.check_output(["git", "ls-tree", "-r", "--name-only", commit], cwd=REPOSITORY, text=True)
+    paths = [path for path in tree.splitlines() if any(fnmatch(path, pattern) for pattern in PATTERNS)]
+    subprocess.run(["git", "archive", f"--output={ARCHIVE}", commit, *paths], cwd=REPOSITORY, check=True)
 
 
 if __name__ == "__main__":

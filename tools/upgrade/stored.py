@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import rule_groups
 from receivers import Incidents, by_group_key, still_open
 from servers import (
     API,
@@ -41,7 +42,9 @@ ADMIN = "admin:stored-admin-password"
 BUILT_IN_TOPIC = "farad"
 
 # Response fields that describe the running process or the moment of the request, by the start of the path.
-VOLATILE_FIELDS = {"/tasks?": {"stats", "dot", "node-errors"}, "/alerts?": {"duration"}}
+VOLATILE_FIELDS = {"/tasks?": {"stats", "dot", "node-errors"}, "/alerts?": {"duration"}, "/alerts/timeline?": {"last"}}
+# The clock of the first stage.
+RESTART = "2090-01-01T02:15"
 # A recovery with this message has the time at which a timer ran.
 EXPIRED = "its group expired without new points"
 
@@ -108,16 +111,22 @@ EXCLUSIONS = [
         r"""\w+ incidents\[\w+/flaky .*case="queued_failure"}\]: \['firing [^']*'(, 'resolved [^']*')?\], expected""",
         "The release lost a routed page that was queued during the backup.",
     ),
-    (
-        "bd428ea9-isolated",
-        r"restart /tasks/join_fill/",
-        "On a slow machine the check outlasts the idle timeout of this node, also in the release. The later stages compare it.",
+    *(
+        (
+            archive,
+            r"restart /tasks/join_fill/",
+            "On a slow machine the check outlasts the idle timeout of this node, also in the release. The later stages compare it.",
+        )
+        for archive in ("bd428ea9-isolated", "051465e5-cluster", "051465e5-isolated")
     ),
-    (
-        "bd428ea9-isolated",
-        r"\w+ incidents\[webhook/flaky .*\]: \[('[^']*')(, \1){0,2}(|, '[^']*')\], expected \[\1(, \1){0,2}\3\]$",
-        "Both sides of the partition had this notification pending. Each may send it, and one correction may follow, so the "
-        "number of copies also varies between runs of the release.",
+    *(
+        (
+            archive,
+            r"\w+ incidents\[webhook/flaky .*\]: \[('[^']*')(, \1){0,2}(|, '[^']*')\], expected \[\1(, \1){0,2}\3\]$",
+            "Both sides of the partition had this notification pending. Each may send it, and one correction may follow, so the "
+            "number of copies also varies between runs of the release.",
+        )
+        for archive in ("bd428ea9-isolated", "051465e5-isolated")
     ),
 ]
 
@@ -147,6 +156,9 @@ def settings(manifest: dict[str, Any]) -> dict[str, str]:
             "EC2_0_ACCESS_KEY": "mock",
             "EC2_0_SECRET_KEY": "mock",
         }
+    if manifest["format"] >= 5:
+        store = url + rule_groups.PATH
+        values |= {"PROMETHEUS_0_URL": store, "PROMETHEUS_0_REMOTE_WRITE_URL": f"{store}/api/v1/write"}
     return {f"KAPACITOR_{key}": value for key, value in values.items()} | {"AWS_ENDPOINT_URL": f"{url}/autoscaling"}
 
 
@@ -210,6 +222,8 @@ class Installation:
         body = response.json()
         if probe.startswith("/alerts?") and self.manifest["format"] <= 3:
             body = merge_tasks(body)
+        if probe.startswith("/alerts/timeline?"):
+            body = stored_entries(body)
         return normalized(body, volatile)
 
     def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
@@ -271,6 +285,12 @@ def merge_tasks(body: dict[str, Any]) -> dict[str, Any]:
         if first is not alert:
             first["topics"] = sorted(first["topics"] + alert["topics"])
     return body | {"alerts": list(merged.values()), "total": body["total"] - len(body["alerts"]) + len(merged)}
+
+
+def stored_entries(timeline: dict[str, Any]) -> list[dict[str, Any]]:
+    """The entries from before the restart. Later deliveries have the times and the order of this run."""
+    entries = [entry for occurrence in timeline["occurrences"] for entry in occurrence["entries"]]
+    return [entry for entry in entries if entry["time"] < RESTART]
 
 
 def is_built_in(item: Any) -> bool:

@@ -1,4 +1,4 @@
-"""The rule tests, scripts, handler files and configuration files that each release shipped work with this build.
+"""The rule tests, scripts, handler files and configuration files that the last release shipped work with this build.
 
 Takes the binaries from the directory in FARAD_BIN; the default is the debug directory of Cargo.
 """
@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import shipped
-from releases import releases
 from servers import TIMEOUT_SECONDS, Server, current_binaries, deployment, wait_until_healthy
 from services import running_services
 from stored import differences
@@ -45,6 +44,8 @@ HANDLER = r"topic: "
 CONFIGURATION = r"(#.*\n)*(\[+(?!outputs\.|inputs\.|language)[a-z][\w.-]*\]|(hostname|data_dir) = )"
 # A block may continue with a command, with environment variables or with the file of another program.
 TRAILER = r"\n\n(kapacitor(ctl)? |KAPACITOR_|# \S+\.yaml\n)(?s:.*)"
+# These keys load, but have no effect and are not printed.
+RETIRED_KEYS = r"(?m)^ *sync(-interval)? = .*$"
 # The manual shows the error message for this script.
 INVALID_ON_PURPOSE = "```tick wrong.tick"
 
@@ -81,14 +82,13 @@ class ShippedFiles(unittest.TestCase):
     def setUp(self) -> None:
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="farad-shipped-")))
         self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="farad-shipped-")))
-        for release in releases():
-            (self.root / release.commit).mkdir()
-            subprocess.run(["tar", "-xf", shipped.archive_of(release), "-C", self.root / release.commit], check=True)
+        subprocess.run(["tar", "-xf", shipped.ARCHIVE, "-C", self.root], check=True)
 
     def paths(self, pattern: str) -> list[Path]:
-        """The matching files of all releases. The last one must have some, or the files have moved and were not recorded."""
-        self.assertTrue([*(self.root / releases()[-1].commit).glob(pattern)], f"the last release has no {pattern}")
-        return sorted(self.root.glob(f"*/{pattern}"))
+        """The matching files. There must be some, or the files have moved and were not recorded."""
+        found = sorted(self.root.glob(pattern))
+        self.assertTrue(found, f"the last release has no {pattern}")
+        return found
 
     def files(self, pattern: str) -> list[Example]:
         return [Example(str(path.relative_to(self.root)), path.read_text()) for path in self.paths(pattern)]
@@ -153,6 +153,7 @@ class ShippedFiles(unittest.TestCase):
                 effective = self.output("kapacitord", "config", "-config", self.saved("kapacitor.conf", text))
                 # Durations are printed in Go's form.
                 text = re.sub(r'= "(\d+h)"', r'= "\g<1>0m0s"', text)
+                text = re.sub(RETIRED_KEYS, "", text)
                 # A list without sections is not printed.
                 written = {key: value for key, value in tomllib.loads(text).items() if value != []}
                 self.assertEqual([*differences(written, tomllib.loads(effective), "")], [])

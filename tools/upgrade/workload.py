@@ -230,6 +230,19 @@ def format_4_tasks(url: str) -> dict[str, str]:
     }
 
 
+def format_5_tasks() -> dict[str, str]:
+    """Scripts for the nodes and placements that format 4 does not have. The rule group is in rule_groups.py."""
+    buckets = f"{FEW_NET}|eval(lambda: if(\"port\" == '80', '1', '+Inf')).as('le').tags('le').keep()"
+    classes = "sideload().source('table://classes').order('cpu/{{.host}}', 'cpu').field('crit', 1.0)"
+    return {
+        "histogram_quantile": show(f"{buckets}|window().period(25s).every(5s)|histogramQuantile('n', 0.1)"),
+        "table_patterns": show(f"{CPU}|{classes}"),
+    }
+
+
+# Rows that select hosts by a pattern and by a tag, from format 5 on.
+CLASSES = {"cpu": {"crit": 90}, "cpu/*1": {"crit": 91}, "cpu/dc=west": {"crit": 92}}
+
 # The files of the load directory, from format 4 on.
 LOADED_FILES = {
     "tables/loaded.csv": "row,warn,crit\ncpu,80,95\ncpu/h1,92.5,\n",

@@ -182,7 +182,10 @@ pub fn follow_blocks(blocks: &[Block]) {
     }
 
     let mut reader = Reader::new();
-    if !blocks.iter().any(|block| block.text.contains("$ kapacitord")) {
+    if blocks.iter().any(|block| block.text.contains(" -pidfile server.pid &")) {
+        // The page starts its own server, whose data is where a reader's would be.
+        reader.run("unset KAPACITOR_DATA_DIR");
+    } else {
         for block in blocks {
             if block.words.last().is_some_and(|word| word == "+kapacitor.conf") {
                 reader.save(block);

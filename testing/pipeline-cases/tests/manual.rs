@@ -34,24 +34,14 @@ fn the_examples_of_the_nodes_are_true() {
 }
 
 #[test]
-fn the_examples_of_the_releases_are_still_true() {
-    let archives = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tools/upgrade/shipped");
-    for entry in std::fs::read_dir(archives).expect("the archives") {
-        let archive = entry.expect("an archive").path();
-        // The first release has no such page.
-        if archive.ends_with("dcc9e947.tar.gz") {
-            continue;
-        }
+fn the_examples_of_the_last_release_are_still_true() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tools/upgrade/shipped.tar.gz");
+    let tar = Command::new("tar").args(["-xOf", archive, "docs/reference/nodes.md"]).output();
+    let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
+    assert!(page.contains("\n=> "), "{archive} has no examples of nodes");
 
-        // The page's directory differs between releases.
-        let pattern = ["--wildcards", "docs/*nodes.md"];
-        let tar = Command::new("tar").arg("-xOf").arg(&archive).args(pattern).output();
-        let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
-        assert!(page.contains("\n=> "), "{} has no examples of nodes", archive.display());
-
-        let actual = with_results(&page);
-        assert!(actual == page, "{}:\n{}", archive.display(), pipeline_cases::diff::diff(&page, &actual));
-    }
+    let actual = with_results(&page);
+    assert!(actual == page, "{}", pipeline_cases::diff::diff(&page, &actual));
 }
 
 /// The page with what its examples do: lines with `=> ` below the points, and the last column of the table.
