@@ -159,7 +159,7 @@ impl Fixture {
                 ..Timeouts::default()
             },
             prefix: Default::default(),
-            origins: Origins { allowed: vec!["https://dash.example".into()], hosts: Vec::new() },
+            origins: Origins { allowed: vec!["https://dash.example".into()], hosts: vec!["x".into()] },
             auth: AuthSettings { bcrypt_cost: 4, ..AuthSettings::default() },
             opentsdb: ("tsdb".into(), "autogen".into()),
             opentelemetry: ("opentelemetry".into(), "autogen".into()),

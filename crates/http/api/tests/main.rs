@@ -11,6 +11,7 @@ mod explain;
 mod fixture;
 mod flux;
 mod handlers;
+mod host_access;
 mod influxdb;
 mod inputs;
 mod limits;
