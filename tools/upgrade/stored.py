@@ -50,6 +50,14 @@ EXPIRED = "its group expired without new points"
 
 # Results that may differ from the release: (release or archive, pattern for the start of "STAGE DIFFERENCE", reason).
 EXCLUSIONS = [
+    *(
+        (
+            release,
+            r"\w+ /alerts/topics/[^/]+/handlers\..*options\.url: 'http://[^/']+/\(hidden\)'",
+            "The API hides the path of a handler's URL. The notifications show that it is still used.",
+        )
+        for release in ("dcc9e947", "08c927d9", "9233c7a7", "bd428ea9", "051465e5")
+    ),
     (
         "dcc9e947",
         r"restart /tasks/(union|join_fill)/",

@@ -4,6 +4,7 @@
 mod handlers;
 mod host_access;
 mod on_call;
+mod secrets;
 mod tasks;
 
 pub use handlers::firing_notice;

@@ -19,6 +19,7 @@ impl Actor {
         self.authorize(&Method::POST, &format!("/alerts/topics/{topic}/handlers"))?;
         check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
         self.admit_handler(&handler.spec)?;
+        self.admit_handler_secrets(&handler.spec, None)?;
         let defined = self.engine().define_handler(topic, handler.spec.clone()).await;
         defined.map_err(|cause| ApiError::Handler { action: "create", cause })?;
         Ok(handler.log_warnings(self.engine(), topic))

@@ -1,4 +1,5 @@
-//! Applies the rule of [`crate::host_access`] to each kind of request. A client that is not remote costs no work here.
+//! Applies the rule of [`crate::host_access`] to each kind of request. Definitions also get the check of
+//! [`super::secrets`] here, whoever sends them.
 
 use super::Actor;
 use crate::error::ApiError;
@@ -18,10 +19,10 @@ type Vars = BTreeMap<String, Var>;
 
 /// The script of a task with its variables, or that of a template.
 #[derive(Clone, Copy)]
-struct Script<'s> {
-    text: &'s str,
+pub(super) struct Script<'s> {
+    pub text: &'s str,
     /// `None` for a template.
-    vars: Option<&'s Vars>,
+    pub vars: Option<&'s Vars>,
 }
 
 impl<'s> Script<'s> {
@@ -74,7 +75,13 @@ impl Actor {
     }
 
     async fn admit_definition(&self, script: Script<'_>, stored: Option<Script<'_>>) -> Result<(), ApiError> {
-        self.admit_script(script, stored.as_slice(), |_| true).await
+        self.admit_script(script, stored.as_slice(), |_| true).await?;
+        self.admit_script_secrets(script, stored).await
+    }
+
+    /// Whether scripts need any check. Without one, they cost no work here.
+    fn checks_scripts(&self) -> bool {
+        self.locality.is_remote() || self.engine().lends_secrets()
     }
 
     pub(super) fn template_script(&self, id: &str) -> Result<String, TaskError> {
@@ -84,7 +91,7 @@ impl Actor {
 
     /// Gives the task the script of its template, so that the engine refuses it if the template changes after this check.
     pub(super) async fn admit_task(&self, new: &mut NewTask, stored: Option<&Task>) -> Result<(), ApiError> {
-        if !self.locality.is_remote() {
+        if !self.checks_scripts() {
             return Ok(());
         }
 
@@ -100,7 +107,7 @@ impl Actor {
     /// Completes the change with the script and the variables that were checked. Otherwise one request could change the
     /// script and a concurrent one the variables, to a pair that neither has checked.
     pub(super) async fn admit_task_change(&self, id: &str, change: &mut TaskChange) -> Result<(), ApiError> {
-        if !self.locality.is_remote() || !change.redefines() {
+        if !self.checks_scripts() || !change.redefines() {
             return Ok(());
         }
 
@@ -133,7 +140,7 @@ impl Actor {
         text: &str,
         changing: &[String],
     ) -> Result<Option<Vec<Arc<Task>>>, ApiError> {
-        if !self.locality.is_remote() {
+        if !self.checks_scripts() {
             return Ok(None);
         }
 
@@ -182,11 +189,11 @@ impl Actor {
         id: &str,
         spec: &HandlerSpec,
     ) -> Result<(), ApiError> {
+        let stored = specs(&self.engine().catalog(), topic).find(|stored| *stored.id == *id).cloned();
         self.admit(uses::of_handler(&spec.kind, &spec.options), || {
-            let catalog = self.engine().catalog();
-            let stored = specs(&catalog, topic).filter(|stored| *stored.id == *id);
-            stored.flat_map(|stored| uses::of_handler(&stored.kind, &stored.options)).collect()
-        })
+            stored.iter().flat_map(|stored| uses::of_handler(&stored.kind, &stored.options)).collect()
+        })?;
+        self.admit_handler_secrets(spec, stored)
     }
 
     pub(crate) fn admit_routes(&self, document: &Value) -> Result<(), ApiError> {
