@@ -55,7 +55,7 @@ async fn a_remote_client_defines_only_what_leaves_the_host_alone() {
         let checked = remote(&server, "POST", "/check", &json!({"tasks": [task("t", &text)]})).await;
         assert!(checked.text().contains("only a local client"), "{}", checked.text());
         let form = [("id", "t"), ("script", &*text), ("do", "create")];
-        let page = send_form(&server, "/console/start?step=rule", &[PROXY], &form).await;
+        let page = send_form(&server, "/console/edit", &[PROXY], &form).await;
         assert!(page.text().contains("only a local client"), "{}", page.text());
     }
     assert!(server.engine.catalog().task("t").is_none());
