@@ -463,6 +463,7 @@ fn subscriptions(config: &Config, section: &Influxdb) -> Option<engine::Subscrip
         path: section.subscription_path.clone(),
         of_each_member: section.subscription_mode == SubscriptionMode::Server,
         interval: section.subscriptions_sync_interval,
+        is_assumed: section.is_built_in(),
     })
 }
 

@@ -48,9 +48,14 @@ fn pause(server: &Server) {
 
 /// Sends a write, and leaves its connection open.
 fn send(site: &Site, agent: &str, body: &str) -> TcpStream {
+    send_with(site, "", agent, body)
+}
+
+/// Like [`send`], with further query parameters.
+fn send_with(site: &Site, parameters: &str, agent: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", site.port())).expect("a connection");
     let request = format!(
-        "POST /write?db=d&rp=r HTTP/1.1\r\nHost: localhost\r\nUser-Agent: {agent}\r\nContent-Length: {}\r\n\r\n{body}",
+        "POST /write?db=d&rp=r{parameters} HTTP/1.1\r\nHost: localhost\r\nUser-Agent: {agent}\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(request.as_bytes()).expect("sent");
@@ -70,9 +75,13 @@ fn a_member_refuses_the_writes_that_waited_during_its_stall_except_subscriptions
     let members = start_members(&sites);
     define_sum(&members[0]);
 
+    let cluster = members[0].request("GET", "/kapacitor/v1/cluster", "").body;
+    let cluster: Value = serde_json::from_str(&cluster).expect("JSON");
+    let registered = format!("&subscription={}", cluster["cluster-id"].as_str().expect("an ID"));
+
     pause(&members[0]);
     let agent = send(&sites[0], "Telegraf", "m v=1 1");
-    let subscription = send(&sites[0], "InfluxDBClient", "m v=10 2");
+    let subscription = send_with(&sites[0], &registered, "InfluxDBClient", "m v=10 2");
     sleep(STALL);
     members[0].signal(libc::SIGCONT);
 
@@ -131,7 +140,7 @@ fn identical_writes_that_got_responses_all_count() {
         stream.shutdown(Shutdown::Write).expect("half closed");
         server.signal(libc::SIGCONT);
 
-        // The server may drop a half-closed request without a response.
+        // The server may drop a half-closed request without a response, also while its points are being flushed.
         let mut response = String::new();
         let _ = stream.read_to_string(&mut response);
         if response.starts_with("HTTP/1.1 204") {
@@ -142,5 +151,9 @@ fn identical_writes_that_got_responses_all_count() {
             assert_eq!(status(send(&site, "curl", &body)), 204);
         }
     }
-    assert_eq!(final_sum(&server), 40.0 + half_closed);
+    let sum = final_sum(&server);
+    assert!(
+        (40.0 + half_closed..=60.0).contains(&sum),
+        "{sum} with {half_closed} responses to half-closed writes"
+    );
 }

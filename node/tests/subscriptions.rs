@@ -152,6 +152,25 @@ fn a_replacement_takes_over_the_address_of_a_stopped_server() {
 }
 
 #[test]
+fn the_subscription_of_an_earlier_release_gets_the_clusters_id() {
+    let Some(influxd) = influxd_with_database() else { return };
+    let site = Site::new();
+    create_subscription(&influxd, "kapacitor-same", site.port());
+    let server = subscriber(&site, "same", &influxd, site.port());
+
+    let rows = influxd.rows("SHOW SUBSCRIPTIONS");
+    let destination = format!("http://127.0.0.1:{}?subscription=same", site.port());
+    assert_eq!((rows.len(), &rows[0].1[3]), (1, &json!([destination])));
+    assert_delivered_once(&influxd, &[&server], "m");
+    until("InfluxDB to use the new destination", || {
+        influxd
+            .rows("SHOW STATS FOR 'subscriber'")
+            .iter()
+            .any(|(tags, _)| tags["destination"] == *destination)
+    });
+}
+
+#[test]
 fn an_address_that_serves_only_influxdb_is_healthy_once_it_delivers() {
     let Some(influxd) = influxd_with_database() else { return };
     let proxy = http::Server::start(|request| {
@@ -162,7 +181,8 @@ fn an_address_that_serves_only_influxdb_is_healthy_once_it_delivers() {
 
     until("a point", || {
         influxd.write("db", "m v=1");
-        proxy.requests().iter().any(|request| request.method() == "POST")
+        let is_recognizable = |request: &http::Request| request.target().contains("subscription=new");
+        proxy.requests().iter().any(|request| request.method() == "POST" && is_recognizable(request))
     });
     reports(&server, "/health", "\"pass\"");
 }
@@ -225,10 +245,13 @@ fn points_reach_members_whose_hostnames_do_not_resolve() {
     };
     let servers: Vec<Server> = (0..3).map(start).collect();
 
-    let mut expected = [0, 1].map(|number: usize| format!("http://127.0.0.1:{}", sites[number].port()));
-    expected.sort();
     until("each address to be a destination once", || {
         let rows = influxd.rows("SHOW SUBSCRIPTIONS");
+        let id =
+            rows.first().and_then(|(_, row)| row[1].as_str()?.strip_prefix("kapacitor-")).unwrap_or_default();
+        let mut expected =
+            [0, 1].map(|at: usize| format!("http://127.0.0.1:{}?subscription={id}", sites[at].port()));
+        expected.sort();
         (rows.len() == 1 && rows[0].1[3] == json!(expected)).then_some(()).ok_or(rows)
     });
     let has_points = |server: &Server| {

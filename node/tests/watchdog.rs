@@ -131,6 +131,21 @@ fn a_silent_subscription_fires_until_points_arrive() {
 }
 
 #[test]
+fn points_without_a_retention_policy_end_the_silence_of_autogen() {
+    let influxdb = Receiver::start(503);
+    let (_site, server, operator) =
+        monitored(&FAST.replace("enabled = false", &format!("urls = ['{}']", influxdb.server.url())));
+    let script = "dbrp \"db\".\"autogen\"\nstream|from()|httpOut('last')";
+    post(&server, "tasks", &json!({"id": "cpu", "script": script, "status": "enabled"}));
+
+    operator.expect("subscription-silent:database=db,retention_policy=autogen", &["WARNING"]);
+    until("the alert to be resolved", || {
+        server.write("db", "", "m v=1 1");
+        operator.server.requests().iter().any(|request| request.json()["level"] == "OK")
+    });
+}
+
+#[test]
 fn refused_series_fire_and_are_resolved() {
     let (_site, server, operator) = monitored(&format!("{FAST}series-memory-max = '64KiB'\n"));
     enable_task(&server, "hosts", "stream|from().groupBy('host')|httpOut('last')");

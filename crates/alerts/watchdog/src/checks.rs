@@ -158,7 +158,14 @@ pub fn egress(engine: &Engine, me: &str) -> Vec<Finding> {
     engine.deliverer.unreachable().into_iter().map(finding).collect()
 }
 
-/// The databases that stream tasks read, each with the InfluxDBs that are configured to forward it.
+/// This member's disk, if its flushes are slow.
+pub fn slow_disk(engine: &Engine, me: &str) -> Option<Finding> {
+    let Problem { what, advice, .. } = engine.host.slow_disk(me)?;
+    let finding = Finding::new(FindingKind::DiskSlow, &[("member", me)], Level::Warning, &what, &advice);
+    Some(Finding { tags: finding.tags.with(REPORTER_TAG, me), ..finding })
+}
+
+/// The databases that stream tasks read, each with the InfluxDBs that are expected to forward it.
 fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
     let tasks = engine.host.router.tasks();
     let influxdbs = engine.host.effects.influx.load();
@@ -169,7 +176,7 @@ fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
     }
 
     let mut sources: BTreeMap<Key, Vec<String>> = BTreeMap::new();
-    for (name, named) in influxdbs.iter() {
+    for (name, named) in influxdbs.iter().filter(|(_, named)| engine.expects_influxdb(named)) {
         let Some(settings) = &named.subscriptions else { continue };
         for key in read.iter().filter(|(db, rp)| settings.selects(db, rp)) {
             sources.entry(key.clone()).or_default().push(name.clone());
@@ -196,7 +203,14 @@ pub async fn subscriptions(
         }
     }
 
-    received.update(sources.keys().map(|key| (key.clone(), by_member.sum(key))), now);
+    // Points without a retention policy reach the tasks that read `autogen`.
+    let points = |key: &Key| {
+        let (db, rp) = key;
+        let without_policy =
+            if **rp == *model::AUTOGEN { by_member.sum(&(db.clone(), "".into())) } else { 0 };
+        by_member.sum(key) + without_policy
+    };
+    received.update(sources.keys().map(|key| (key.clone(), points(key))), now);
     let silent = sources.iter().filter_map(|(key @ (db, rp), influxdbs)| {
         let finding = Finding::new(
             FindingKind::SubscriptionSilent,
@@ -244,6 +258,7 @@ pub fn series(
 mod tests {
     use super::*;
     use engine::status::{ClusterStatus, GroupView, MemberStatus, MemberView, ServiceView, ShardView, State};
+    use test_engine::{Member, until, with_influxdb};
 
     /// The alerts and their levels after `change` to a healthy cluster of the members a, b and c.
     fn alerts_after(change: impl FnOnce(&mut ClusterStatus)) -> Vec<String> {
@@ -288,6 +303,58 @@ mod tests {
         let slack = ServiceView { name: "slack".to_owned(), ..ServiceView::default() };
         let alerts = alerts_after(|status| status.members[1].unusable_services.push(slack));
         assert_eq!(alerts, ["service-unusable:service=slack Critical"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_single_server_finds_its_slow_and_full_disk() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let member = Member::open_with(dir.path(), |options| options.log_segment_bytes = 64 << 10).await;
+        member.define("t", "stream|from()|httpOut('last')").await;
+        let log = member.engine.disk().0;
+
+        log.slow_down(Duration::from_millis(500));
+        let slow = test_support::until_async("a slow disk", async || {
+            member.write("m v=1 1").await;
+            slow_disk(&member.engine, "a")
+        });
+        assert_eq!(slow.await.id, "disk-slow:member=a");
+
+        log.slow_down(Duration::ZERO);
+        log.set_disk_full(true);
+        let line = format!("m text=\"{}\" 1", "x".repeat(3000));
+        test_support::until_async("a refusal", async || member.try_write(&line).await.is_err()).await;
+        let full = cluster(&member.engine.cluster_status().await.problems).remove(0);
+        assert_eq!(
+            (FindingKind::of(&full.id, &full.tags), full.level),
+            (Some(FindingKind::DiskFull), Level::Critical)
+        );
+        log.set_disk_full(false);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn an_absent_influxdb_is_a_source_only_if_it_is_configured() {
+        for (is_assumed, sources) in [(true, 0), (false, 1)] {
+            let settings = engine::Subscriptions {
+                included: BTreeMap::new(),
+                excluded: BTreeMap::new(),
+                protocol: "http".to_owned(),
+                udp: engine::UdpSettings::default(),
+                address: "127.0.0.1:1".to_owned(),
+                with_tokens: false,
+                path: String::new(),
+                of_each_member: false,
+                interval: Duration::from_secs(60),
+                is_assumed,
+            };
+            let dir = tempfile::tempdir().expect("a directory");
+            let url = format!("http://127.0.0.1:{}", test_support::free_port());
+            let member = Member::open_with(dir.path(), with_influxdb(&url, Some(settings))).await;
+            member.define("t", "stream|from()|httpOut('last')").await;
+
+            until("a failed request", || member.engine.influx_views()[0].answers == Some(false)).await;
+            assert_eq!(subscribed(&member.engine).len(), sources);
+            member.stop().await;
+        }
     }
 
     #[test]

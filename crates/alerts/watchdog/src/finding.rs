@@ -15,6 +15,7 @@ const MESSAGE_BYTES_MAX: usize = 2000;
 pub enum FindingKind {
     MemberDown,
     DiskFull,
+    DiskSlow,
     ShardsUnavailable,
     TaskFailing,
     ReceiverFailing,
@@ -32,11 +33,12 @@ pub enum FindingKind {
 }
 
 impl FindingKind {
-    const ALL: [FindingKind; 16] = [
+    const ALL: [FindingKind; 17] = [
         FindingKind::ReceiverUnreachable,
         FindingKind::ReplicaFailing,
         FindingKind::MemberDown,
         FindingKind::DiskFull,
+        FindingKind::DiskSlow,
         FindingKind::ShardsUnavailable,
         FindingKind::TaskFailing,
         FindingKind::ReceiverFailing,
@@ -55,6 +57,7 @@ impl FindingKind {
         match self {
             FindingKind::MemberDown => "member-down",
             FindingKind::DiskFull => "disk-full",
+            FindingKind::DiskSlow => "disk-slow",
             FindingKind::ShardsUnavailable => "shards-unavailable",
             FindingKind::TaskFailing => "task-failing",
             FindingKind::ReceiverFailing => "receiver-failing",

@@ -111,6 +111,7 @@ impl Monitor {
         let now = Instant::now();
         let mut findings = checks::series(engine, &view.me, &mut self.refused_points, window, now);
         findings.extend(checks::egress(engine, &view.me));
+        findings.extend(checks::slow_disk(engine, &view.me));
         if !view.is_owner {
             self.cluster = None;
             return findings;

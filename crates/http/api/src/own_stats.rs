@@ -37,6 +37,7 @@ async fn write(
 
     engine.ready().await.map_err(|error| error.to_string())?;
     let mut write = engine.write(database, retention_policy, Precision::Nano);
+    write.skip_slow_flush();
     {
         let now = engine::clock::wall();
         let mut sink = |chunk: &[u8]| write.feed(chunk);

@@ -162,3 +162,26 @@ async fn pings_and_queries() {
     let long = format!("q={}", "x".repeat(100_000));
     assert_eq!(server.send("POST", "/query", &form, long.as_bytes()).await.status, 413);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_registered_subscription_gets_its_response_before_a_slow_flush() {
+    let server = Fixture::start(0).await;
+    let task = json!({"id": "t", "type": "stream", "dbrps": [{"db": "d", "rp": "r"}], "status": "enabled",
+        "script": "stream|from()|httpOut('last')"});
+    assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
+    let log = server.engine.disk().0;
+    log.slow_down(std::time::Duration::from_millis(200));
+    let registered = server.engine.subscription_query();
+    for (query, is_early) in [("?", false), ("?subscription=other", false), (&*registered, true)] {
+        let mut unflushed = 0;
+        for _ in 0..5 {
+            let before = log.append(&[]).expect("the end of the log");
+            let path = format!("/write{query}&db=d&rp=r");
+            let response = server.send("POST", &path, &[("User-Agent", "InfluxDBClient")], b"m v=1").await;
+            assert_eq!(response.status, 204);
+            unflushed += usize::from(log.durable_position() <= before);
+        }
+        assert_eq!(unflushed > 0, is_early, "{query}");
+    }
+}

@@ -42,6 +42,8 @@ struct Subscribers {
 #[derive(Default, PartialEq)]
 struct Topology {
     subscribers: Option<Subscribers>,
+    /// The query string of the destinations, which changes with the cluster version.
+    query: String,
     /// The other live members. UDP subscriptions omit the rest.
     live: Vec<(MemberId, String)>,
     /// The members that gossip sees, which changes even without quorum.
@@ -154,14 +156,22 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
             GetAddress { influxdb: cluster.clone(), sender: running.engine.host.replicated.me, generation };
         let topology = running.topology(&call, settings, BTreeSet::new()).await;
         let result = running.synchronize(&cluster, named, settings).await;
+        running.engine.remember_influxdb(named);
+        let is_expected = running.engine.expects_influxdb(named);
         drop(running);
 
         if let Err(error) = &result {
-            tracing::warn!(
-                influxdb = cluster,
-                %error,
-                "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
-            );
+            if is_expected {
+                tracing::warn!(
+                    influxdb = cluster,
+                    %error,
+                    "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
+                );
+            } else if !has_failed {
+                tracing::info!(
+                    "no InfluxDB runs at the default address; this server subscribes if one starts there"
+                );
+            }
         }
 
         let fails = result.is_err() || !named.subscription_problems.lock().is_empty();
@@ -216,8 +226,13 @@ impl Listeners {
     ) -> Topology {
         let cluster = &call.influxdb;
         let membership = &self.engine.membership;
+        let query = self.engine.subscription_query();
         if settings.of_each_member {
-            return Topology { subscribers: self.subscribers(cluster, settings), ..Topology::default() };
+            return Topology {
+                subscribers: self.subscribers(cluster, settings),
+                query,
+                ..Topology::default()
+            };
         }
 
         // Read before the calls, so that a change during them causes another synchronization.
@@ -225,7 +240,14 @@ impl Listeners {
         let reachable = membership.reachable();
         let generations = self.addresses.generations(cluster);
         let responded = self.addresses.refresh(&self.engine, call, responded).await;
-        Topology { subscribers: self.subscribers(cluster, settings), live, reachable, generations, responded }
+        Topology {
+            subscribers: self.subscribers(cluster, settings),
+            query,
+            live,
+            reachable,
+            generations,
+            responded,
+        }
     }
 
     /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.
@@ -251,7 +273,9 @@ impl Listeners {
             if settings.with_tokens {
                 self.engine.make_subscription_key().await?;
             }
-            if let Err(error) = self.synchronize(cluster, named, settings).await {
+            if let Err(error) = self.synchronize(cluster, named, settings).await
+                && (wanted || self.engine.expects_influxdb(named))
+            {
                 let why = failure(error).context(format!("cannot subscribe to the InfluxDB {cluster}"));
                 outcome = outcome.and(Err(why));
             }
@@ -264,7 +288,9 @@ impl Listeners {
         let is_kept = |name: &str| now.get(name).is_some_and(|named| named.subscriptions.is_some());
         for (name, named) in before.iter().filter(|(name, _)| !is_kept(name)) {
             let Some(settings) = &named.subscriptions else { continue };
-            if let Err(error) = self.subscribe(name, named, settings, false).await {
+            if let Err(error) = self.subscribe(name, named, settings, false).await
+                && self.engine.expects_influxdb(named)
+            {
                 let advice = "drop the subscriptions there, or it keeps sending points";
                 tracing::warn!(influxdb = name, %error, advice, "cannot drop the subscriptions at InfluxDB");
             }
@@ -336,10 +362,13 @@ impl Listeners {
             let own = self.open_ports(cluster, &places, &existing.subscriptions);
             self.ports_of_all(cluster, settings, places, own).await
         } else {
+            // A token identifies the subscription's writes too.
+            let query = if settings.with_tokens { String::new() } else { self.engine.subscription_query() };
             let urls = |database: &str| {
                 let token = settings.with_tokens.then(|| self.engine.subscription_token(database)).flatten();
                 let login = token.map(|token| format!("{SUBSCRIBER}:{token}@")).unwrap_or_default();
-                let url = |address| format!("{}://{login}{address}{}", settings.protocol, settings.path);
+                let url =
+                    |address| format!("{}://{login}{address}{}{query}", settings.protocol, settings.path);
                 addresses.iter().map(url).collect::<Vec<String>>()
             };
             places.into_iter().map(|place| (place.clone(), urls(&place.0))).collect()

@@ -224,6 +224,7 @@ impl Lines {
         engine.ready().await?;
         let mut write = engine.write(&self.source.place.0, &self.source.place.1, Precision::Nano);
         write.name(name);
+        write.skip_slow_flush();
         write.feed(points);
         Ok(write.finish().await?.summary.points)
     }

@@ -272,6 +272,7 @@ impl Writer {
     async fn try_write(&self, engine: &Engine, datagrams: &[Datagram]) -> Result<u64, WriteError> {
         engine.ready().await?;
         let mut write = engine.write(&self.place.0, &self.place.1, Precision::Nano);
+        write.skip_slow_flush();
         for datagram in datagrams {
             write.feed(&datagram.text);
             write.feed(b"\n");

@@ -24,6 +24,7 @@ fn subscriptions(protocol: &str, address: &str) -> Subscriptions {
         path: String::new(),
         of_each_member: false,
         interval: Duration::from_millis(200),
+        is_assumed: false,
     }
 }
 
@@ -150,6 +151,75 @@ async fn subscriptions_are_renewed_on_request() {
     member.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_assumed_influxdb_is_expected_once_it_has_responded() {
+    let Some(mut influxd) = Influxd::start() else { return };
+    influxd.post("/query?q=CREATE%20DATABASE%20db", "");
+    influxd.stop();
+    let url = influxd.url.clone();
+    let dir = tempfile::tempdir().expect("a directory");
+    let open = async |is_assumed: bool| {
+        let settings = Subscriptions { is_assumed, ..subscriptions("http", "127.0.0.1:1") };
+        let member = Member::open_with(dir.path(), with_influxdb(&url, Some(settings))).await;
+        until("a failed request", || member.engine.influx_views()[0].answers == Some(false)).await;
+        member
+    };
+    let is_expected = |member: &Member| {
+        let clusters = member.engine.host.effects.influx.load();
+        member.engine.expects_influxdb(clusters.get("here").expect("an InfluxDB"))
+    };
+
+    let configured = open(false).await;
+    assert!(is_expected(&configured));
+    configured.stop().await;
+
+    let member = open(true).await;
+    assert!(!is_expected(&member));
+    influxd.start_again();
+    until("a subscription", || member.engine.subscriptions() == 1).await;
+    until("the response to be recorded", || dir.path().join("influxdb-seen").exists()).await;
+    influxd.stop();
+    member.stop().await;
+
+    let restarted = open(true).await;
+    assert!(is_expected(&restarted));
+    restarted.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn datagrams_are_read_while_a_flush_is_under_way() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open(dir.path()).await;
+    define(&member, COUNT).await;
+    let address = format!("127.0.0.1:{}", test_support::free_port());
+    let source = listeners::Source {
+        kind: "udp",
+        address: address.clone(),
+        place: ("db".to_owned(), "autogen".to_owned()),
+        decode: std::sync::Arc::new(|datagram, lines| {
+            lines.extend_from_slice(datagram);
+            Ok(None)
+        }),
+    };
+    let settings = UdpSettings { datagrams_max: 1, ..UdpSettings::default() };
+    member.listeners.listen_udp(&source, &settings).expect("a free port");
+
+    let log = member.engine.disk().0;
+    log.slow_down(Duration::from_millis(500));
+    let before = log.stats().syncs;
+    let sender = UdpSocket::bind("127.0.0.1:0").expect("a port");
+    for sent in 1..=20 {
+        sender.send_to(b"m v=1", &address).expect("sent");
+        until("the datagram to be written", || member.listeners.inputs()[0].points == sent).await;
+    }
+    let flushes = log.stats().syncs - before;
+    assert!(flushes < 20, "{flushes} flushes");
+
+    log.slow_down(Duration::ZERO);
+    until_async("all points", async || counted(&member, "m").await == 20).await;
+    member.stop().await;
+}
+
 /// The URLs of the first subscription.
 fn destinations_at(influxd: &Influxd) -> Vec<String> {
     let rows = influxd.rows("SHOW SUBSCRIPTIONS");
@@ -173,15 +243,18 @@ async fn a_subscription_follows_the_members_between_regular_synchronizations() {
         };
         Member::open_with(dirs[number - 1].path(), configure).await
     };
+    let mut members = futures::future::join_all([open(1, 1), open(2, 2)]).await;
+    until("the cluster's version", || !members[0].engine.subscription_query().is_empty()).await;
+    let query = members[0].engine.subscription_query();
     let has_ports = async |ports: &[u16]| {
-        let expected: Vec<String> = ports.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
+        let url = |port| format!("http://127.0.0.1:{port}{query}");
+        let expected: Vec<String> = ports.iter().map(url).collect();
         until(&format!("the destinations {expected:?}"), || {
             let found = destinations_at(&influxd);
             (found == expected).then_some(()).ok_or(found)
         })
         .await;
     };
-    let mut members = futures::future::join_all([open(1, 1), open(2, 2)]).await;
     has_ports(&[1, 2]).await;
     members.push(open(3, 3).await);
     has_ports(&[1, 2, 3]).await;

@@ -337,6 +337,7 @@ impl Job {
         let watched = engine.expiring_measurements();
         let mut write = engine.write(db, rp, Precision::Nano);
         write.set_client(engine::Client::new(labels, None));
+        write.skip_slow_flush();
 
         let parse = || {
             let mut history = history.lock();

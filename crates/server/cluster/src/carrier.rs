@@ -104,6 +104,8 @@ pub mod kind {
     pub const ROW_USE: u32 = 50;
     /// For how long a member has had quorum.
     pub const QUORUM_TIME: u32 = 51;
+    /// Asks how long a member's latest flush has taken.
+    pub const FLUSH_TIME: u32 = 52;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -8,6 +8,7 @@ use crate::markers::Markers;
 use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
+use crate::unflushed::Unflushed;
 use crate::unread::UnreadPoints;
 use catalog::Duty;
 use handler::Deliverer;
@@ -48,6 +49,7 @@ pub struct Engine {
     pub(crate) group_commit: Arc<GroupCommit>,
     pub(crate) stalls: Arc<Stalls>,
     pub(crate) retries: Arc<Retries>,
+    pub(crate) unflushed: Arc<Unflushed>,
     /// Serialises task changes.
     pub(crate) changing: tokio::sync::Mutex<()>,
     /// Serialises the definitions of handlers and Flux tasks.
@@ -60,6 +62,8 @@ pub struct Engine {
     pub(crate) markers: Markers,
     /// Writes rejected because the tasks did not keep up.
     pub(crate) refused: AtomicU64,
+    /// How many appends had failed for lack of space when space last returned.
+    pub(crate) resolved_disk_failures: AtomicU64,
     /// Accepted points that no task reads.
     pub(crate) unread: UnreadPoints,
     pub(crate) started: Instant,
@@ -135,6 +139,8 @@ impl Engine {
     /// Transfers this member's cluster-wide responsibilities to others before it stops.
     pub async fn leave(&self, limit: Duration) {
         if let Some(member) = &self.cluster {
+            // If all members stop together, there may be no quorum later.
+            self.drain_unflushed(limit).await;
             member.leave(limit).await;
         }
     }
@@ -147,7 +153,8 @@ impl Engine {
 
     /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
-        let (mut status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
+        let (status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
+        let mut status = self.with_disk_failure(status);
         status.problems.extend(reports.into_iter().flat_map(|(problems, _)| problems));
         status.problems.extend(self.failing_receivers());
         status.problems.extend(self.trial_problem());
@@ -168,7 +175,7 @@ impl Engine {
 
     /// The cluster status as this member sees it, without contacting the others.
     pub fn local_status(&self) -> ClusterStatus {
-        self.membership.local_status()
+        self.with_disk_failure(self.membership.local_status())
     }
 
     /// Adds the member whose peer port is at `address` to this cluster.
@@ -221,13 +228,23 @@ impl Engine {
     pub async fn stop(&self, limit: Duration) {
         let begun = Instant::now();
         self.host.stopping.send_replace(true);
-        if let Some(isolated) = self.isolated_engine() {
-            // Its data is kept for the next start.
-            Box::pin(isolated.stop(limit)).await;
+        let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
+
+        self.drain_unflushed(limit).await;
+        let writes = self.unflushed.count();
+        if writes > 0 {
+            tracing::error!(
+                writes,
+                "writes that were accepted before their flush did not commit in time, and may be lost"
+            );
         }
 
-        let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
-        if !self.wait_with_quorum(limit, self.checkpoint()).await {
+        if let Some(isolated) = self.isolated_engine() {
+            // Its data is kept for the next start.
+            Box::pin(isolated.stop(left(limit))).await;
+        }
+
+        if !self.wait_with_quorum(left(limit), self.checkpoint()).await {
             tracing::warn!(
                 "the tasks did not drain their queues in time; the remaining points are in the log and are processed after the next start"
             );
@@ -280,7 +297,7 @@ impl Engine {
 
     /// Waits for a step of the shutdown that may need commits, and returns true if it has finished. When all members stop
     /// together, the last one cannot commit.
-    async fn wait_with_quorum(&self, limit: Duration, step: impl Future<Output = ()>) -> bool {
+    pub(crate) async fn wait_with_quorum(&self, limit: Duration, step: impl Future<Output = ()>) -> bool {
         let quorum_lost = async {
             // A step with nothing to commit also finishes without quorum.
             tokio::time::sleep(STEP_TIMEOUT_MIN).await;

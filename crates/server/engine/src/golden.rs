@@ -1,8 +1,9 @@
-//! Golden bytes of the calls for log lines and retries, and of the on-call journal.
+//! Golden bytes of the calls for log lines, retries and flush times, and of the on-call journal.
 
 use crate::cluster_log::LogQuery;
 use crate::isolation::on_call::Entry;
 use crate::retries::{AnnounceWrites, ClaimWrite};
+use crate::unflushed::GetFlushTime;
 use member::calls::{decode_request, decode_response, encode_request, encode_response};
 use test_support::golden;
 
@@ -25,6 +26,16 @@ fn formats_are_unchanged() {
             "ClaimWrite response",
             encode_response::<ClaimWrite>,
             decode_response::<ClaimWrite>,
+        );
+        samples.generated(
+            "GetFlushTime request",
+            encode_request::<GetFlushTime>,
+            decode_request::<GetFlushTime>,
+        );
+        samples.generated(
+            "GetFlushTime response",
+            encode_response::<GetFlushTime>,
+            decode_response::<GetFlushTime>,
         );
 
         samples.constants("on-call journal key", "server/engine/src/isolation/on_call.rs");

@@ -65,7 +65,7 @@ pub struct GroupCommit {
     stalls: Arc<Stalls>,
     window_max: Duration,
     in_flight: Arc<Semaphore>,
-    /// The number of uncommitted small writes that had no window.
+    /// The number of uncommitted small writes that had no window, and of those that have returned early.
     concurrent: AtomicUsize,
     clients: Mutex<Clients>,
     state: Mutex<State>,
@@ -139,6 +139,15 @@ impl Drop for Request<'_> {
     }
 }
 
+/// Counts a write in [`GroupCommit::concurrent`] after its response, until this is dropped.
+pub struct Uncommitted(Arc<GroupCommit>);
+
+impl Drop for Uncommitted {
+    fn drop(&mut self) {
+        self.0.concurrent.fetch_sub(1, Relaxed);
+    }
+}
+
 /// The commits of one submission, which counts as in flight until this is dropped.
 pub struct ShardCommits {
     /// The commit of each shard. A write awaits only its own shards, so that it does not share the fate of the others.
@@ -185,6 +194,12 @@ impl GroupCommit {
     /// Begins a write of an unknown client.
     pub fn request(&self) -> Request<'_> {
         Request { group_commit: self, client: None, pace: Pace::Waiting, arrival: None, is_counted: false }
+    }
+
+    /// Keeps counting a write that has returned before its commit, so that the writes which follow it are merged.
+    pub fn count_uncommitted(self: &Arc<Self>) -> Uncommitted {
+        self.concurrent.fetch_add(1, Relaxed);
+        Uncommitted(self.clone())
     }
 
     /// Submits a write whose body has `bytes` bytes, after those of earlier calls. `recycle` gets the buffers that a batch

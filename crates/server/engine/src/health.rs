@@ -15,6 +15,14 @@ impl Engine {
     /// Whether this member accepts writes now.
     pub fn health(&self) -> Health {
         let mut health = self.cluster.as_deref().map(|member| member.health()).unwrap_or_default();
+        if self.cluster.is_none()
+            && let Some(error) = self.disk_failure()
+        {
+            // On a full disk, writes may still fit into the log. The API reports those that do not.
+            let reasons = if self.is_disk_hung() { &mut health.failures } else { &mut health.warnings };
+            reasons.push(format!("this server cannot write to its disk: {error}"));
+        }
+
         if self.is_isolated() {
             // It accepts writes without the cluster, so writers must not be sent elsewhere.
             health.warnings.append(&mut health.failures);

@@ -8,6 +8,7 @@ use crate::inputs::Inputs;
 use crate::retries::Retries;
 use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
+use crate::unflushed::Unflushed;
 use crate::unread::UnreadPoints;
 use crate::{effect_requests, isolation, trial};
 use member::error::Error;
@@ -40,6 +41,7 @@ impl Engine {
             deliverer: host.replicated.deliverer.clone(),
             group_commit: GroupCommit::new(membership.clone(), stalls.clone(), commit_window),
             retries: Retries::start(host.clone(), membership.clone(), stalls.clone()),
+            unflushed: Unflushed::start(host.clone(), membership.clone()),
             stalls,
             host,
             membership,
@@ -52,6 +54,7 @@ impl Engine {
             inputs: Inputs::default(),
             markers: Default::default(),
             refused: AtomicU64::new(0),
+            resolved_disk_failures: AtomicU64::new(0),
             unread: UnreadPoints::default(),
             started: Instant::now(),
             isolated: watch::Sender::default(),

@@ -1,7 +1,7 @@
 //! One write: line protocol in chunks, then the decision to accept all of it, its valid lines, or nothing.
 
 use crate::engine::Engine;
-use crate::group_commit::{Client, Key, Request};
+use crate::group_commit::{Client, Key, Request, Submission};
 use crate::retries::Attempt;
 use crate::stalls::Arrival;
 use line::{Builder, Limits, Parser, Precision, Summary};
@@ -52,6 +52,8 @@ pub struct Write<'e> {
     lacks_policy: bool,
     /// The part of the write timeout that was spent before the write began.
     waited: Duration,
+    /// The memory that the points take while they are [queued](crate::unflushed). `None` if the write awaits every flush.
+    unflushed_bytes: Option<usize>,
 }
 
 impl Engine {
@@ -73,6 +75,7 @@ impl Engine {
             bytes: 0,
             lacks_policy,
             waited: Duration::ZERO,
+            unflushed_bytes: None,
         }
     }
 
@@ -115,6 +118,9 @@ impl<'e> Write<'e> {
     pub fn feed(&mut self, chunk: &[u8]) {
         if let Some(attempt) = &mut self.attempt {
             attempt.feed(chunk);
+        }
+        if let Some(bytes) = &mut self.unflushed_bytes {
+            *bytes += limits::budget::write_bytes(chunk);
         }
 
         let mut database = self.database.lock();
@@ -165,6 +171,12 @@ impl<'e> Write<'e> {
         }
     }
 
+    /// Lets [`Self::finish`] return before a slow flush. Only for senders that drop points instead of waiting. Call this
+    /// before the first chunk.
+    pub fn skip_slow_flush(&mut self) {
+        self.unflushed_bytes = Some(0);
+    }
+
     /// Counts the time that the client has waited for [`Engine::ready`] against the write timeout.
     pub fn count_wait(&mut self, waited: Duration) {
         self.waited = waited;
@@ -203,7 +215,11 @@ impl<'e> Write<'e> {
         let refused = self.count(counts);
 
         if let Some(position) = position {
-            self.engine.host.recovery.log.durable(position).await?;
+            tokio::select! {
+                biased;
+                flushed = self.engine.host.recovery.log.durable(position) => flushed?,
+                () = self.engine.until_flush_is_only_delay(), if self.unflushed_bytes.is_some() => {}
+            }
         }
         Ok(WriteReceipt { summary: parsed?, refused })
     }
@@ -245,13 +261,12 @@ impl<'e> Write<'e> {
                 attempt.submitted(&submission, &shards);
             }
 
-            let Some(submitted) = submission.submitted().await else {
-                self.check_stall()?;
-                return Err(WriteError::Stopping);
+            let queued = self.engine.queue_unflushed(submission.clone(), &shards, self.unflushed_bytes);
+            position = tokio::select! {
+                biased;
+                committed = self.wait_for_commits(submission, &shards, deadline) => committed?,
+                () = queued => None,
             };
-            for (shard, commit) in submitted.commits.iter().filter(|(shard, _)| shards.contains(shard)) {
-                position = self.wait_for_commit(*shard, commit, deadline).await?;
-            }
         }
 
         host.record(recorded).await;
@@ -283,6 +298,24 @@ impl<'e> Write<'e> {
 
     fn check_stall(&self) -> Result<(), WriteError> {
         if self.request.is_stale() { Err(WriteError::NotReady(STALLED.to_owned())) } else { Ok(()) }
+    }
+
+    async fn wait_for_commits(
+        &mut self,
+        submission: Submission,
+        shards: &[u32],
+        deadline: Instant,
+    ) -> Result<Option<Position>, WriteError> {
+        let Some(submitted) = submission.submitted().await else {
+            self.check_stall()?;
+            return Err(WriteError::Stopping);
+        };
+
+        let mut position = None;
+        for (shard, commit) in submitted.commits.iter().filter(|(shard, _)| shards.contains(shard)) {
+            position = self.wait_for_commit(*shard, commit, deadline).await?;
+        }
+        Ok(position)
     }
 
     async fn wait_for_commit(

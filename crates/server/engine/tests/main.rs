@@ -20,6 +20,7 @@ mod restart;
 mod retries;
 mod series;
 mod side_effects;
+mod slow_disk;
 mod strangers;
 mod tasks;
 mod templates;

@@ -68,10 +68,11 @@ impl ClusterStatus {
     }
 }
 
-/// Finds the problems, most severe first. Only the InfluxDB and alert service rules apply to a standalone server.
+/// Finds the problems, most severe first. Only the disk, InfluxDB and alert service rules apply to a standalone server.
 pub fn problems(status: &ClusterStatus) -> Vec<Problem> {
     let mut found = Vec::new();
     if status.state == State::Standalone {
+        members::disks(status, &mut found);
         influxdb::waiting(status, &mut found);
         services::services(status, &mut found);
         return found;

@@ -19,8 +19,11 @@ const LOCK: &str = "LOCK";
 /// A marker file that exists while a restore is in progress.
 const UNRESTORED: &str = "unfinished-restore";
 
+/// A marker file that exists once the InfluxDB of the built-in configuration has responded.
+const INFLUXDB_SEEN: &str = "influxdb-seen";
+
 /// The server's own files. A directory that Kapacitor has used already has the last two.
-const FILES: &[&str] = &[LOCK, format::FILE, UNRESTORED, "cluster.id", "server.id"];
+const FILES: &[&str] = &[LOCK, format::FILE, UNRESTORED, INFLUXDB_SEEN, "cluster.id", "server.id"];
 
 /// The server's own directories. Without a [`Format`] they must be missing or empty.
 const DIRECTORIES: &[&str] = &["log", "state", "snapshots", "set-aside", ISOLATION, REPLACED];
@@ -142,6 +145,17 @@ impl DataDir {
         let marker = self.path.join(UNRESTORED);
         fs::remove_file(&marker).map_err(|source| Error::io("remove", &marker, 0, source))?;
         files::sync_dir(&self.path)
+    }
+
+    /// Whether the InfluxDB of the built-in configuration has ever responded to this server.
+    pub fn has_seen_influxdb(&self) -> bool {
+        self.path.join(INFLUXDB_SEEN).exists()
+    }
+
+    /// # Errors
+    /// [`Error::Io`] and [`Error::DiskFull`].
+    pub fn note_influxdb_seen(&self) -> Result<()> {
+        files::replace(&self.path.join(INFLUXDB_SEEN), b"")
     }
 
     /// The files and directories that belong to the server alone. The data directory may contain others.

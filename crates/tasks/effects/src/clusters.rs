@@ -169,6 +169,11 @@ impl Clusters {
 }
 
 impl NamedCluster {
+    /// Whether nobody has configured this InfluxDB.
+    pub fn is_assumed(&self) -> bool {
+        self.subscriptions.as_ref().is_some_and(|settings| settings.is_assumed)
+    }
+
     pub async fn query(&self, what: &Influx) -> Result<QueryResponse, Error> {
         Ok(self.limited(replay::past::send_query(&self.cluster, what).await?))
     }
@@ -229,6 +234,8 @@ pub struct Subscriptions {
     pub of_each_member: bool,
     /// Interval at which subscriptions are synchronised with the databases.
     pub interval: Duration,
+    /// Nobody has configured this InfluxDB, so it may not exist.
+    pub is_assumed: bool,
 }
 
 impl Subscriptions {

@@ -6,7 +6,7 @@ use http_client::root_cause;
 use parking_lot::Mutex;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Response, Url};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 /// How long a URL that failed is tried only after all others.
@@ -39,6 +39,7 @@ pub struct Cluster {
     timeout: Duration,
     pub(crate) gzip: bool,
     reachable: Mutex<Option<Reachability>>,
+    has_responded: AtomicBool,
 }
 
 /// Whether InfluxDB responded to the last request.
@@ -89,6 +90,7 @@ impl Cluster {
             timeout: settings.timeout,
             gzip: settings.gzip,
             reachable: Mutex::default(),
+            has_responded: AtomicBool::new(false),
         })
     }
 
@@ -103,6 +105,7 @@ impl Cluster {
             timeout: self.timeout,
             gzip: self.gzip,
             reachable: Mutex::default(),
+            has_responded: AtomicBool::new(false),
         }
     }
 
@@ -113,6 +116,11 @@ impl Cluster {
     /// `None` before the first request.
     pub fn reachable(&self) -> Option<Reachability> {
         *self.reachable.lock()
+    }
+
+    /// Whether any request has had a response, even an error.
+    pub fn has_responded(&self) -> bool {
+        self.has_responded.load(Ordering::Relaxed)
     }
 
     fn note(&self, is_reachable: bool) {
@@ -183,7 +191,9 @@ impl Cluster {
         }
 
         let url = server.origin().ascii_serialization();
-        match http_client::send(built.body(request.body.clone())).await {
+        let sent = http_client::send(built.body(request.body.clone())).await;
+        self.has_responded.fetch_or(sent.is_ok(), Ordering::Relaxed);
+        match sent {
             Ok(response) if response.status().is_success() => Ok(response),
             Ok(response) => Err(Error::refused(url, response).await),
             Err(error) if error.is_timeout() && !error.is_connect() => Err(Error::TimedOut { url }),

@@ -72,7 +72,7 @@ impl Cluster {
 
 /// The `host:port` of a destination, as it was written.
 pub fn address_of(destination: &str) -> &str {
-    let authority = destination.split('/').nth(2).unwrap_or_default();
+    let authority = destination.split(['/', '?']).nth(2).unwrap_or_default();
     authority.rsplit_once('@').map_or(authority, |(_, address)| address)
 }
 
@@ -152,6 +152,13 @@ mod tests {
             assert_eq!(identify(&url.parse().expect("a URL")).await, expected);
             let ping = &server.requests()[0];
             assert_eq!((ping.target(), ping.header("authorization")), ("/proxy/kapacitor/v1/ping", None));
+        }
+    }
+
+    #[test]
+    fn the_address_is_the_host_and_port() {
+        for url in ["http://a:1", "http://a:1?subscription=x", "https://user:token@a:1/path?subscription=x"] {
+            assert_eq!(address_of(url), "a:1", "{url}");
         }
     }
 

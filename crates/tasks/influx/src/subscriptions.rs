@@ -103,7 +103,7 @@ impl SubscriptionSpec<'_> {
     fn yields_to(&self, found: &Subscription, urls: &[String]) -> bool {
         let is_of_other_server =
             found.name.starts_with(PREFIX) && found.name != self.name && !self.obsolete.contains(&found.name);
-        let is_unverified = |url: &String| urls.contains(url) && !(self.is_own)(url);
+        let is_unverified = |url: &String| has_endpoint(urls, url) && !(self.is_own)(url);
         is_of_other_server && found.mode == "ANY" && found.destinations.iter().all(is_unverified)
     }
 }
@@ -125,7 +125,7 @@ pub fn changes(existing: &Inventory, wanted: &SubscriptionSpec<'_>) -> Changes {
         kept.insert(found.name.clone());
         if urls.iter().any(|url| (wanted.is_own)(url)) {
             // One member's doubtful address must not cut off the others.
-            urls.retain(|url| !found.destinations.contains(url));
+            urls.retain(|url| !has_endpoint(&found.destinations, url));
         } else {
             missing.remove(&place);
         }
@@ -138,7 +138,8 @@ pub fn changes(existing: &Inventory, wanted: &SubscriptionSpec<'_>) -> Changes {
     // earlier ID.
     let is_duplicate = |found: &Subscription| {
         let urls = wanted_urls.get(&(&found.database, &found.retention_policy));
-        let sends_here = urls.is_some_and(|urls| found.destinations.iter().any(|url| urls.contains(url)));
+        let sends_here =
+            urls.is_some_and(|urls| found.destinations.iter().any(|url| has_endpoint(urls, url)));
         found.name.starts_with(PREFIX) && sends_here
     };
 
@@ -164,12 +165,22 @@ pub fn changes(existing: &Inventory, wanted: &SubscriptionSpec<'_>) -> Changes {
     Changes { drops, creations: creations.collect(), total, kept }
 }
 
+/// Whether one of `urls` leads where `url` does. Only Farad adds a query string, which identifies its cluster.
+fn has_endpoint(urls: &[String], url: &str) -> bool {
+    urls.iter().any(|other| other.split('?').next() == url.split('?').next())
+}
+
 fn sorted(mut urls: Vec<String>) -> Vec<String> {
     urls.sort();
     urls
 }
 
 impl Subscription {
+    /// Its database and retention policy.
+    fn place(&self) -> (&str, &str) {
+        (&self.database, &self.retention_policy)
+    }
+
     /// Its identifier in statements.
     fn key(&self) -> String {
         subscription_key(&self.name, &self.database, &self.retention_policy)
@@ -181,8 +192,24 @@ fn subscription_key(subscription: &str, database: &str, policy: &str) -> String 
 }
 
 impl Cluster {
-    /// Creates and drops subscriptions.
+    /// Creates and drops subscriptions. Points are missed between a drop and its replacement, so each retention policy is
+    /// finished before the next.
     pub async fn change_subscriptions(&self, changes: &Changes) -> Result<(), Error> {
+        let mut by_place: BTreeMap<(&str, &str), Changes> = BTreeMap::new();
+        for dropped in &changes.drops {
+            by_place.entry(dropped.place()).or_default().drops.push(dropped.clone());
+        }
+        for created in &changes.creations {
+            by_place.entry(created.place()).or_default().creations.push(created.clone());
+        }
+
+        for changes in by_place.values() {
+            self.drop_and_create(changes).await?;
+        }
+        Ok(())
+    }
+
+    async fn drop_and_create(&self, changes: &Changes) -> Result<(), Error> {
         let dropped: BTreeSet<String> = changes.drops.iter().map(Subscription::key).collect();
         for key in &dropped {
             unless_changed(self.execute(&format!("DROP SUBSCRIPTION {key}")).await)?;
@@ -330,6 +357,39 @@ mod tests {
 
         let kept = BTreeSet::from(["kapacitor-2".to_owned()]);
         assert_eq!(changes(&existing, &wanted), Changes { total: 1, kept, ..Changes::default() });
+    }
+
+    #[test]
+    fn a_destination_with_another_query_is_the_same_server() {
+        let replacement = subscription("t.auto kapacitor-1 ANY http://a?subscription=1");
+        for (found, is_own, is_replaced) in [
+            ("t.auto kapacitor-1 ANY http://a", false, true),
+            ("t.auto kapacitor-2 ANY http://a", true, true),
+            ("t.auto kapacitor-2 ANY http://a?subscription=2", true, true),
+            ("t.auto kapacitor-2 ANY http://a", false, false),
+            ("t.auto kapacitor-1 ANY http://a?subscription=1", true, false),
+        ] {
+            let existing = Inventory {
+                policies: vec![("t".to_owned(), "auto".to_owned())],
+                subscriptions: vec![subscription(found)],
+            };
+            let wanted = SubscriptionSpec {
+                name: "kapacitor-1",
+                obsolete: &[],
+                included: &map(""),
+                excluded: &map(""),
+                destinations: &|_, _| replacement.destinations.clone(),
+                is_own: &|_| is_own,
+            };
+
+            let Changes { drops, creations, .. } = changes(&existing, &wanted);
+            let expected = if is_replaced {
+                (existing.subscriptions, vec![replacement.clone()])
+            } else {
+                Default::default()
+            };
+            assert_eq!((drops, creations), expected, "{found}");
+        }
     }
 
     #[test]

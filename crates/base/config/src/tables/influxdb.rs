@@ -82,3 +82,41 @@ tables! {
         compression "compression": String = "gzip", filled;
     }
 }
+
+impl Influxdb {
+    /// Whether the section has the built-in settings, as in a generated or sample file. It then does not show that there is an
+    /// InfluxDB. Those files differ in its name, in `default` and in the excluded databases.
+    pub fn is_built_in(&self) -> bool {
+        let built_in = Influxdb {
+            name: self.name.clone(),
+            default: self.default,
+            excluded_subscriptions: self.excluded_subscriptions.clone(),
+            ..Influxdb::default()
+        };
+        let excludes_nothing_else =
+            self.excluded_subscriptions.is_empty() || self.excluded_subscriptions == excluded();
+        *self == built_in && excludes_nothing_else
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Config;
+
+    #[test]
+    fn only_a_section_with_the_built_in_settings_is_built_in() {
+        let written = |keys: &str| format!("data_dir = '/d'\n[[influxdb]]\n{keys}");
+        let kapacitors = "enabled = true\ndefault = true\nname = 'localhost'\nurls = ['http://localhost:8086']\n\
+                          [influxdb.subscriptions]\n[influxdb.excluded-subscriptions]";
+        for (text, expected) in [
+            ("data_dir = '/d'".to_owned(), true),
+            (crate::sample(), true),
+            (written(kapacitors), true),
+            (written("urls = ['http://influxdb:8086']"), false),
+            (written("urls = ['http://localhost:8086']\nusername = 'ann'"), false),
+        ] {
+            let (config, _) = Config::from_toml(&text).expect("a valid configuration");
+            assert_eq!(config.influxdb[0].is_built_in(), expected, "{text}");
+        }
+    }
+}

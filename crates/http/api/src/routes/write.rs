@@ -9,6 +9,7 @@ use self::check::Check;
 use self::read::{Reader, Text};
 use crate::body::{self, BodyError};
 use crate::call::Call;
+use crate::query;
 use crate::reply::Reply;
 use api_types::BASE;
 use engine::{WriteError, WriteReceipt};
@@ -27,9 +28,6 @@ const NOT_UTF8: &str =
 
 /// Identifies a write, so that it may be sent again.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
-
-/// The user agent of InfluxDB's subscriptions. Without authentication, nothing else identifies them.
-const SUBSCRIPTION_AGENT: &str = "InfluxDBClient";
 
 /// The destination of a write, and the unit of its times.
 struct Destination {
@@ -186,10 +184,10 @@ async fn ingest(
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
 
-        // InfluxDB keeps no buffer for subscriptions, so a refusal could lose the points.
-        if let Some(arrival) = arrival
-            && !is_subscription(call)
-        {
+        // InfluxDB discards the points that a subscriber refuses or is slow to accept.
+        if is_subscription(call) {
+            write.skip_slow_flush();
+        } else if let Some(arrival) = arrival {
             write.refuse_after_stall(arrival);
         }
 
@@ -234,8 +232,10 @@ async fn ingest(
     finished
 }
 
+/// Whether the request has the parameter or the token of a destination that this cluster registers in InfluxDB.
 fn is_subscription(call: &Call) -> bool {
-    call.header(USER_AGENT) == SUBSCRIPTION_AGENT
+    let parameter = query::get(call.query(), engine::SUBSCRIPTION_PARAMETER);
+    call.server.engine.is_subscription(parameter.as_deref(), call.header(USER_AGENT))
         || call.user().is_some_and(|user| &*user.name == engine::SUBSCRIBER)
 }
 

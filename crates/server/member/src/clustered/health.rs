@@ -22,9 +22,6 @@ const FAILOVER_MAX: Duration = Duration::from_secs(5);
 /// A replica that has applied none of its waiting entries for this long makes no progress.
 const STUCK_AFTER: Duration = Duration::from_secs(1);
 
-/// A disk that completes no flush for this long has failed. A slow one may take 3 seconds for each.
-const HUNG_AFTER: Duration = Duration::from_secs(7);
-
 #[derive(Default)]
 pub(super) struct Observations {
     /// The reports of this member, and of the peers that responded to their last probe.
@@ -140,7 +137,7 @@ impl Member {
     }
 
     fn is_disk_hung(&self) -> bool {
-        self.flush_wait() >= HUNG_AFTER
+        self.flush_wait() >= store::Flushes::HUNG_AFTER
     }
 
     /// `None` if the member did not respond to its last probe.

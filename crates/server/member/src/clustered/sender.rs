@@ -212,6 +212,16 @@ impl Sender {
     }
 }
 
+impl Member {
+    /// Whether the shard has a confirmed leader that responds to this member. Without a replica, only the leader's report shows that.
+    pub fn reaches_leader(&self, shard: u32) -> bool {
+        let Some(replica) = self.replica(shard) else { return !self.unavailable_shards().contains(&shard) };
+        let status = replica.group.status();
+        let leader = status.known_leader().and(status.confirmed_leader());
+        leader.is_some_and(|leader| leader == self.me() || self.report_of(leader).is_some())
+    }
+}
+
 fn acknowledge(write: Option<Write>) {
     if let Some(write) = write {
         // The receiver may have been dropped.

@@ -68,7 +68,7 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
-/// The member's warnings about series, groups, busy shards, subscriptions, receivers and files, and its [`Host::numbered_since`].
+/// The member's warnings about series, groups, busy shards, its disk, subscriptions, receivers and files, and its [`Host::numbered_since`].
 #[derive(Serialize, Deserialize)]
 pub struct GetCardinality;
 
@@ -216,10 +216,16 @@ impl Host {
         shards.into_iter().find_map(|(_, trace)| trace)
     }
 
+    /// The warning about this member's disk, if its flushes are slow. `name` is the member's.
+    pub fn slow_disk(&self, name: &str) -> Option<Problem> {
+        capacity::slow_disk(name, self.recovery.log.flushes().typical())
+    }
+
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
         let name = &self.options.server.hostname;
         let mut problems = self.cardinality.problems(name);
         problems.extend(capacity::busy_shards(name, &self.statuses.utilizations(Instant::now())));
+        problems.extend(self.slow_disk(name));
         for problem in self.effects.influx.load().subscription_problems() {
             problems.push(Problem { what: format!("{name}: {}", problem.what), ..problem });
         }

@@ -2,7 +2,7 @@
 
 use super::format::{count, critical, is_available, list, shard_list, span, warning};
 use super::groups::lacks_quorum;
-use crate::{ClusterStatus, FLUSHES_HANG, MemberStatus, MemberView, Problem, State, Subject};
+use crate::{ClusterStatus, FLUSHES_HANG, MemberStatus, MemberView, Problem, Severity, State, Subject};
 use std::collections::BTreeMap;
 
 /// Seconds that a member may take to join.
@@ -119,7 +119,9 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
     ));
 }
 
+/// A disk failure is critical on a single server, where no other member takes over.
 pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    let severity = if status.state == State::Standalone { Severity::Critical } else { Severity::Warning };
     for (id, error) in &status.details.disk_failures {
         let name = status.name(id);
         let what = format!("{name} cannot write to its disk: {error}");
@@ -130,7 +132,7 @@ pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
             warning(what, "free space in its data directory; it resumes by itself")
                 .about(Subject::DiskFailure(name.to_owned()))
         };
-        found.push(problem);
+        found.push(Problem { severity, ..problem });
     }
 }
 
