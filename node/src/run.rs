@@ -156,6 +156,10 @@ async fn serve(
 
     let data_dir = predecessor::open_data_dir(Path::new(&config.data_dir)).await?;
     let (engine, server) = open(config, data_dir, disabled)?;
+    if auth.is_resetting_password() {
+        begin_password_reset(&engine)?;
+    }
+
     let database = &config.storage.boltdb;
     if engine.catalog().tasks().next().is_none() && Path::new(database).exists() {
         tracing::info!(
@@ -261,6 +265,19 @@ async fn serve(
         }
     }
     end
+}
+
+/// The settings of a reset are also a natural mistake of somebody who sets a first password. That server has no administrator.
+fn begin_password_reset(engine: &Engine) -> Result<(), String> {
+    const PROBLEM: &str =
+        "auth.admin-password is set, but nobody has to log in, because http.auth-enabled is false";
+    if !engine.catalog().users().any(|user| user.admin) {
+        return Err(format!("{PROBLEM}; set auth-enabled = true in [http], or remove the password"));
+    }
+    tracing::warn!(
+        "{PROBLEM}; only local clients are served, so reset the password, and enable authentication again"
+    );
+    Ok(())
 }
 
 fn log_certificate_reload(port: &str, result: Result<(), impl Display>) {

@@ -68,6 +68,11 @@ fn a_lost_password_is_reset_by_a_local_client() {
         server.request("GET", &format!("/kapacitor/v1/tasks?u=admin&p={password}"), "").status == 200
     };
 
+    // Without an administrator there is nothing to reset, so these settings are a mistake.
+    configure(false);
+    let refused = site.fails(&[], &[]);
+    assert!(refused.stderr.contains("set auth-enabled = true"), "{}", refused.stderr);
+
     configure(true);
     let server = site.start();
     until("the administrator", || logs_in(&server, "lost"));

@@ -36,7 +36,7 @@ struct SignOn {
     at: Time,
 }
 
-/// Serves only local clients. A server has a password without authentication only so that its operator can reset it.
+/// Serves only local clients, because nobody has to log in while a password is reset.
 pub async fn during_password_reset(
     State(server): State<Arc<Server>>,
     request: Request,

@@ -8,6 +8,7 @@ mod locality;
 pub mod uses;
 
 pub use locality::Locality;
+use locality::RemoteReason;
 pub use uses::HostUse;
 
 use crate::error::ApiError;
@@ -31,7 +32,7 @@ pub fn check(
     let Some(refused) = wanted.iter().find(|wanted| !stored.contains(wanted)) else { return Ok(()) };
     Err(ApiError::NotLocal(format!(
         "only a local client may {refused} while authentication is disabled, and {reason}: {}",
-        remedies(refused)
+        remedies(refused, reason)
     )))
 }
 
@@ -44,15 +45,22 @@ fn is_allowed(wanted: &HostUse, allowed: &AllowList) -> bool {
     }
 }
 
-fn remedies(refused: &HostUse) -> String {
+fn remedies(refused: &HostUse, reason: &RemoteReason) -> String {
     const ANYWHERE: &str =
         "enable [http] auth-enabled, send the request to localhost on the server's machine";
+    let for_client = match reason {
+        RemoteReason::Address(_) => ", or add the client's network to [farad] allow",
+        RemoteReason::UnknownHost(_) => {
+            ", use the server's IP address, or set hostname or [farad] external-url to that name"
+        }
+        RemoteReason::Proxy | RemoteReason::Server => "",
+    };
     let entry = match refused {
         HostUse::Run { .. } => "the program's absolute path",
         HostUse::Write { .. } | HostUse::Read { .. } => "the directory",
-        HostUse::Backup => return format!("{ANYWHERE}, or add the client's network to [farad] allow"),
+        HostUse::Backup => return format!("{ANYWHERE}{for_client}"),
     };
     format!(
-        "{ANYWHERE}, define it in the load directory or the configuration file, or add {entry} or the client's network to [farad] allow"
+        "{ANYWHERE}, define it in the load directory or the configuration file, add {entry} to [farad] allow{for_client}"
     )
 }

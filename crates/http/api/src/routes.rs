@@ -250,7 +250,7 @@ pub fn router(server: Arc<Server>, pages: Vec<Route>) -> Router {
     if auth.required {
         return router.layer(middleware::from_fn_with_state(server, guard));
     }
-    if !auth.admin_password.is_empty() {
+    if auth.is_resetting_password() {
         return router.layer(middleware::from_fn_with_state(server, crate::guard::during_password_reset));
     }
     router

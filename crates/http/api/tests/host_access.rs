@@ -22,7 +22,7 @@ async fn local(server: &Fixture, method: &str, path: &str, body: &Value) -> Resp
 fn assert_refused(response: &Response) {
     let text = response.text();
     assert_eq!(response.status, 403, "{text}");
-    assert!(text.contains("auth-enabled") && text.contains("[farad] allow"), "{text}");
+    assert!(text.contains("only a local client") && text.contains("auth-enabled"), "{text}");
 }
 
 #[track_caller]
@@ -143,5 +143,7 @@ async fn a_page_of_another_site_gets_no_backup() {
     let server = Fixture::start(0).await;
     let request =
         b"GET /kapacitor/v1/storage/backup HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n";
-    assert_refused(&server.raw(request).await);
+    let response = server.raw(request).await;
+    assert_refused(&response);
+    assert!(response.text().contains("set hostname"), "{}", response.text());
 }

@@ -36,6 +36,13 @@ pub struct AuthSettings {
     pub sessions: SessionLimits,
 }
 
+impl AuthSettings {
+    /// A server has a password without authentication only so that its operator can reset a lost one.
+    pub fn is_resetting_password(&self) -> bool {
+        !self.required && !self.admin_password.is_empty()
+    }
+}
+
 /// How long a login to the console lasts.
 #[derive(Clone, Copy, Debug)]
 pub struct SessionLimits {

@@ -143,9 +143,10 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
         call.server.health.log_failed(error);
     }
 
-    if let Refusal::Write(WriteError::Line(line::Error::Partial { count, .. })) = &refusal {
+    if let Refusal::Write(WriteError::Line(line::Error::Partial { count, listed, .. })) = &refusal {
         call.server.health.log_written();
-        tracing::warn!(%db, client = %call.address(), lines = count, "dropped the invalid lines of a write");
+        let first = listed.first().map_or_else(String::new, |line| format!("{:.500}", line.message));
+        tracing::warn!(%db, client = %call.address(), lines = count, first, "dropped the invalid lines of a write");
     }
 
     let reply = match (dialect, refusal) {
