@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl, urlsplit
 Request = dict[str, Any]
 
 # What differs between any two clients.
-TRANSPORT_HEADERS = {"accept", "accept-encoding", "connection", "content-length", "host", "user-agent"}
+TRANSPORT_HEADERS = {"accept", "accept-encoding", "connection", "content-length", "host", "user-agent", "x-farad-outbound"}
 TRANSPORT_MAIL_HEADERS = {"content-transfer-encoding", "content-type", "date", "message-id", "mime-version"}
 
 PUBLISHED = b"<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"

@@ -212,7 +212,7 @@ fn configuration_errors_are_reported() {
 
     let cases: [Case<'_>; 11] = [
         ("[htp]\n", &["run"], &[], &["htp"]),
-        ("[farad]\nsync = \"sometimes\"\n", &["run"], &[], &["sync", "sometimes"]),
+        ("[cluster]\nwithout-majority = \"sometimes\"\n", &["run"], &[], &["without-majority", "sometimes"]),
         ("[http\n", &["run"], &[], &["kapacitor.conf"]),
         ("", &["run"], &[("KAPACITOR_HTTP_BIND_ADDRESS", "nowhere")], &["http.bind-address", "nowhere"]),
         ("", &["run"], &[("KAPACITOR_DATA_DIR", "/proc/nowhere")], &["/proc/nowhere"]),

@@ -10,6 +10,7 @@ use test_support::http::{Response, Server};
 const IGNORED: [&str; 8] = [
     "host",
     "user-agent",
+    "x-farad-outbound",
     "content-length",
     "accept",
     "accept-encoding",
