@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use test_support::http::{Response, Server};
 
 /// Headers that every client sends and that say nothing about the alert.
-const IGNORED: [&str; 8] = [
+const IGNORED: [&str; 9] = [
     "host",
     "user-agent",
     "x-farad-outbound",
