@@ -127,6 +127,11 @@ EXCLUSIONS = [
         )
         for archive in ("bd428ea9-isolated", "051465e5-cluster", "051465e5-isolated")
     ),
+    (
+        "051465e5-isolated",
+        r"restart /tasks/union/",
+        "On a slow machine the rejoin outlasts the idle timeout of this node. The later stages compare it.",
+    ),
     *(
         (
             archive,

@@ -144,7 +144,7 @@ fn upgraded(version: u32, command: &Command) -> Member {
 
     let raise = |version| Command::RaiseVersion { version };
     // Applying it again, as the load directory does, changes nothing.
-    for command in [&raise(version), command, &raise(4), command, &route] {
+    for command in [&raise(version), command, &raise(catalog::version::OLDEST), command, &route] {
         member.apply(command).unwrap();
     }
 
