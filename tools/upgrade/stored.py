@@ -123,7 +123,8 @@ EXCLUSIONS = [
         (
             archive,
             r"restart /tasks/join_fill/",
-            "On a slow machine the check outlasts the idle timeout of this node, also in the release. The later stages compare it.",
+            "On a slow machine the check outlasts the idle timeout of this node, also in the release. "
+            "The later stages compare it.",
         )
         for archive in ("bd428ea9-isolated", "051465e5-cluster", "051465e5-isolated")
     ),
