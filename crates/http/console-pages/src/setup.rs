@@ -111,7 +111,6 @@ fn address_field(address: &str) -> Field {
         value: address.to_owned(),
         is_required: false,
         is_advanced: false,
-        is_withheld: false,
     }
 }
 

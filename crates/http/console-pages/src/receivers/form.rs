@@ -39,8 +39,6 @@ pub struct Field {
     pub is_required: bool,
     /// Most users leave it empty.
     pub is_advanced: bool,
-    /// It was submitted with a secret, which pages do not repeat.
-    pub is_withheld: bool,
 }
 
 pub enum Input {
@@ -117,21 +115,20 @@ pub(crate) fn field(field: &Field) -> Html {
     let name = &field.name;
     let about = format!("about-{}", field.name);
     let list = format!("list-{}", field.name);
-    let invalid = field.is_withheld.then_some("true");
 
     html! {
         label { (field.label)
             @match &field.input {
                 Input::Text(suggestions) => {
                     input name=(name) value=(field.value) required[field.is_required] aria-describedby=(about)
-                        aria-invalid=[invalid] list=[(!suggestions.is_empty()).then_some(&list)] autocapitalize="off";
+                        list=[(!suggestions.is_empty()).then_some(&list)] autocapitalize="off";
                 },
                 Input::Password => {
                     input type="password" name=(name) value=(field.value) required[field.is_required] autocomplete="new-password"
-                        aria-describedby=(about) aria-invalid=[invalid];
+                        aria-describedby=(about);
                 },
                 Input::Lines => {
-                    textarea name=(name) rows="2" required[field.is_required] aria-describedby=(about) aria-invalid=[invalid] spellcheck="false" {
+                    textarea name=(name) rows="2" required[field.is_required] aria-describedby=(about) spellcheck="false" {
                         "\n" (field.value)
                     }
                 },
@@ -150,10 +147,7 @@ pub(crate) fn field(field: &Field) -> Html {
         @if let Input::Text(suggestions) = &field.input {
             @if !suggestions.is_empty() { datalist id=(list) { @for suggestion in suggestions { option value=(suggestion) {} } } }
         }
-        p.meta id=(about) {
-            @if field.is_withheld { strong.error { "Enter this again: it may hold a secret. " } }
-            (described(&field.about))
-        }
+        p.meta id=(about) { (described(&field.about)) }
     }
 }
 

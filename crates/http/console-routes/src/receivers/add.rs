@@ -143,7 +143,6 @@ fn text_field(typed: &Query, name: &str, label: &str, about: &str) -> Field {
         value: typed.get(name).to_owned(),
         is_required: true,
         is_advanced: false,
-        is_withheld: false,
     }
 }
 

@@ -82,10 +82,8 @@ pub fn show(
     let (typed, why) = refused.unzip();
     let typed = typed.unwrap_or(&form.saved);
     let condition = matches!(entry.target, Target::Handler { .. }).then(|| add::condition(typed));
-    let all: Vec<_> = condition
-        .into_iter()
-        .chain(form.declared.iter().map(|option| option.edited_field(typed, &form.saved)))
-        .collect();
+    let all: Vec<_> =
+        condition.into_iter().chain(form.declared.iter().map(|option| option.field(typed))).collect();
 
     let address = receiver.address.unwrap_or_default();
     let revision = form.revision();

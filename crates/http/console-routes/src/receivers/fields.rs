@@ -18,18 +18,20 @@ pub struct OptionField {
     pub is_advanced: bool,
     about: String,
     kind: OptionKind,
-    /// Replaces the secrets in a value.
-    hide: Option<fn(&Value) -> Value>,
+    /// All of its text is a secret. Of a URL, only parts are.
+    is_password: bool,
 }
 
 impl OptionField {
     pub fn new(name: &'static str, kind: OptionKind, about: &str) -> OptionField {
         let label = console_pages::text::label(name);
-        OptionField { name, label, is_advanced: false, about: about.to_owned(), kind, hide: None }
+        OptionField { name, label, is_advanced: false, about: about.to_owned(), kind, is_password: false }
     }
 
     pub fn of_option(option: &OptionDef) -> OptionField {
-        OptionField { hide: option.hide, ..OptionField::new(option.name, option.kind, option.about) }
+        let sample = Value::from("text");
+        let is_password = option.hide.is_some_and(|hide| hide(&sample) != sample);
+        OptionField { is_password, ..OptionField::new(option.name, option.kind, option.about) }
     }
 
     /// `sample` has the setting's type.
@@ -43,16 +45,7 @@ impl OptionField {
         };
 
         let about = field.doc.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        let hide: fn(&Value) -> Value = if field.redacted {
-            |_| Value::Null
-        } else if field.secret_path {
-            handler::hide_in_url
-        } else {
-            |value| {
-                value.as_str().map_or_else(|| value.clone(), |url| config::replace_password(url, "").into())
-            }
-        };
-        OptionField { hide: Some(hide), ..OptionField::new(field.option(), kind, &about) }
+        OptionField { is_password: field.redacted, ..OptionField::new(field.option(), kind, &about) }
     }
 
     /// Takes the words of a common kind of receiver. Its other fields are advanced.
@@ -66,11 +59,8 @@ impl OptionField {
         }
     }
 
-    fn is_secret(&self, value: &Value) -> bool {
-        self.hide.is_some_and(|hide| hide(value) != *value)
-    }
-
-    /// The field with what `form` has for it, unless that is secret.
+    /// The field with what `form` has for it. A refused form repeats the secrets that were typed into it, to the user who typed
+    /// them: with any other value in their place, the next attempt would save something that the user has not entered.
     pub fn field(&self, form: &Query) -> Field {
         let name = format!("{PREFIX}{}", self.name);
         let (input, format) = match self.kind {
@@ -82,38 +72,21 @@ impl OptionField {
             OptionKind::Map | OptionKind::Values => (Input::Lines, " One `name: value` per line."),
             OptionKind::Objects(_) => (Input::Lines, " A JSON list of objects."),
             OptionKind::Duration => (Input::Text(Vec::new()), " Such as `30s` or `15m`."),
-            // Of a URL, only parts are secret.
-            _ if self.is_secret(&"text".into()) => (Input::Password, ""),
+            _ if self.is_password => (Input::Password, ""),
             _ => (Input::Text(Vec::new()), ""),
         };
 
-        let typed = form.get(&name).trim();
-        let is_withheld =
-            !typed.is_empty() && self.is_secret(&self.parse(typed).unwrap_or_else(|_| typed.into()));
+        let value = self.typed(form);
         Field {
-            value: if is_withheld { String::new() } else { typed.to_owned() },
+            // A single line would lose the line breaks of a template.
+            input: if value.contains('\n') { Input::Lines } else { input },
+            value,
             name,
             label: self.label.clone(),
             about: format!("{}{format}", self.about),
-            input,
             is_required: false,
             is_advanced: self.is_advanced,
-            is_withheld,
         }
-    }
-
-    /// Like [`Self::field`]. What `saved` has is shown as it is, because its secrets are hidden already. It also replaces a
-    /// withheld value, because an empty field would delete the secret.
-    pub fn edited_field(&self, form: &Query, saved: &Query) -> Field {
-        let field = self.field(form);
-        let is_changed = self.typed(form) != self.typed(saved);
-        if is_changed && !field.is_withheld {
-            return field;
-        }
-        let value = self.typed(saved);
-        // A single line would lose the line breaks of a template.
-        let input = if value.contains('\n') { Input::Lines } else { field.input };
-        Field { value, input, is_withheld: is_changed, ..field }
     }
 
     fn typed(&self, form: &Query) -> String {

@@ -19,9 +19,8 @@ async fn a_handler_is_added_tested_and_deleted() {
     let form = form.with(&secrets).with(&[("topic", "disk/x"), ("id", "hook"), ("option-timeout", "5s")]);
 
     let refused = form.submit(&server).await;
-    shows(&refused, &["Not added: ", "Enter this again"]);
-    assert!(!refused.text().contains(SECRET), "{}", refused.text());
-    let added = Form::of(&refused).with(&secrets).with(&[("topic", "disk")]).save(&server).await;
+    shows(&refused, &["Not added: "]);
+    let added = Form::of(&refused).with(&[("topic", "disk")]).save(&server).await;
     shows(&added, &["Added.", "topic disk", "5s", "(hidden)"]);
 
     let address = "/console/receivers/handler?topic=disk&id=hook";
@@ -191,7 +190,7 @@ async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
     shows(&refused, &["enter all of headers again"]);
     let retyped =
         form.clone().with(&[("option-headers", "Authorization: other"), ("option-timeout", "soon")]);
-    assert_eq!(Form::of(&retyped.submit(&server).await).get("option-headers"), form.get("option-headers"));
+    assert_eq!(Form::of(&retyped.submit(&server).await).get("option-headers"), "Authorization: other");
     let headers = format!("{}\r\nX-Team: db", form.get("option-headers"));
     let changes = [("option-headers", &*headers), ("match", "level() == CRITICAL")];
     shows(&form.clone().with(&changes).save(&server).await, &["Saved.", "level() == CRITICAL"]);
@@ -207,4 +206,41 @@ async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
         ("/?token=s3cret", Some(SECRET), Some("db"))
     );
     assert_eq!((chat.target(), &chat.json()["channel"]), ("/s3cret", &json!("#new")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_edit_keeps_what_was_typed() {
+    let server = Fixture::start(0).await;
+    let [old, new] = [(); 2].map(|()| Server::start(|_| Response::status(200)));
+    let options = json!({"url": format!("{}/{SECRET}", old.url()), "headers": {"X-Key": SECRET}});
+    let mut endpoint = options.clone();
+    endpoint["endpoint"] = "e".into();
+    let handler = json!({"id": "hook", "kind": "post", "options": options});
+    call(&server, "POST", "alerts/topics/disk/handlers", handler).await;
+    call(&server, "POST", "config/httppost", json!({ "add": endpoint })).await;
+
+    let url = format!("{}/typed", new.url());
+    for address in
+        ["/console/receivers/handler?topic=disk&id=hook", "/console/receivers/service?kind=post&name=e"]
+    {
+        let save = |mut form: Form| {
+            form.fields.push(("do".to_owned(), "save".to_owned()));
+            form
+        };
+        let form = save(Form::of(&server.get(&format!("{address}&edit=yes")).await));
+        let refused = form.with(&[("option-url", &url)]).submit(&server).await;
+        shows(&refused, &["Not saved: ", "headers again"]);
+        assert!(!refused.text().contains(SECRET), "{}", refused.text());
+
+        let form = save(Form::of(&refused)).with(&[("option-headers", "X-Key: new")]);
+        shows(&form.save(&server).await, &["Saved."]);
+    }
+
+    let address = "/console/receivers/handler?topic=disk&id=hook";
+    shows(&Form::new(address, &[("do", "test")]).submit(&server).await, &["was delivered"]);
+    let [request] = &new.requests()[..] else { panic!("one request") };
+    assert_eq!((request.target(), request.header("X-Key")), ("/typed", Some("new")));
+    assert!(old.requests().is_empty());
+    let config = server.engine.overridden_config().expect("overrides are enabled");
+    assert!(config.httppost.iter().any(|endpoint| endpoint.url == url));
 }
