@@ -29,7 +29,7 @@ pub enum BuildError {
     #[error("handler kind {kind} needs the option {option:?}")]
     Missing { kind: &'static str, option: &'static str },
     #[error(
-        "option {0:?} is {HIDDEN:?}, which stands for a secret in responses: provide the actual secret, as any new handler or host needs it"
+        "option {0:?} is {HIDDEN:?}, which stands for a secret in responses: provide the actual secret. To keep a stored one, export the handler again and keep its host"
     )]
     Hidden(&'static str),
     /// Options that are well formed but make no sense. The text is the whole message.

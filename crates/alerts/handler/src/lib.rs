@@ -50,6 +50,6 @@ pub use manual::manual;
 pub use message::AlertTemplates;
 pub use options::{OptionDef, OptionKind};
 pub use references::Secrets;
-pub use secrets::{hide_in_url, restore_secrets, shown_options};
+pub use secrets::{restore_secrets, shown_options};
 pub use service_test::ServiceTest;
 pub use unusable::{Service, ServiceProblem};

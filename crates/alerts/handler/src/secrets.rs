@@ -72,7 +72,7 @@ pub(crate) fn hide(value: &Value) -> Value {
 }
 
 /// Hides all of a URL but its scheme and host.
-pub fn hide_in_url(value: &Value) -> Value {
+pub(crate) fn hide_in_url(value: &Value) -> Value {
     value.as_str().map_or_else(|| value.clone(), |url| config::address::shown_url(url).into())
 }
 

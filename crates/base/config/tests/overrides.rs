@@ -305,6 +305,11 @@ data_dir = "/d"
 [[scraper]]
   name = "f"
   bearer-token-file = "/token"
+  discoverer-service = "static-discovery"
+  discoverer-id = "f"
+[[static-discovery]]
+  id = "f"
+  targets = ["a:80"]
 [[static-discovery]]
   id = "d"
   targets = ["a:80", "b:80"]
@@ -337,22 +342,31 @@ fn a_secret_does_not_follow_an_address() {
     let own_pager = set("pagerduty2/", json!({"url": other, "routing-key": "own"}));
     let own_alerta = set("alerta/", json!({"url": "https://alerta", "token": "own"}));
     for (changes, secret) in [
-        (vec![set("pagerduty2/", json!({"url": other}))], "routing-key of pagerduty2/"),
+        (vec![set("pagerduty2/", json!({"url": other}))], "enter the routing-key again"),
         (vec![own_pager.clone(), ("pagerduty2/", json!({"delete": ["routing-key"]}))], "routing-key"),
         (vec![own_pager.clone(), ("pagerduty2/", json!({"delete": ["url"]}))], "routing-key"),
-        (vec![set("hipchat/", json!({"url": other}))], "token of hipchat/"),
+        (vec![set("hipchat/", json!({"url": other}))], "enter the token again"),
         (vec![own_alerta.clone(), set("alerta/", json!({"url": other}))], "token"),
         // The next change could set any address.
         (vec![own_alerta, set("alerta/", json!({"url": ""}))], "token"),
         (vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"host": "other"}))], "password"),
-        (vec![set("influxdb/db", json!({"urls": ["http://a:8086", other]}))], "password of influxdb/db"),
+        (vec![set("influxdb/db", json!({"urls": ["http://a:8086", other]}))], "enter the password again"),
         (
             vec![set("influxdb/db", json!({"urls": [other], "password": "", "http-shared-secret": true}))],
             "http-shared-secret applies only",
         ),
         (vec![set("httppost/hook", json!({"url": other, "headers": {"key": "(hidden)"}}))], "headers"),
         (vec![set("httppost/login", json!({"url": other, "basic-auth": {"username": "ann"}}))], "basic-auth"),
-        (vec![set("scraper/s", json!({"proxy-url": other}))], "bearer-token of scraper/s"),
+        (vec![set("scraper/s", json!({"proxy-url": other}))], "enter the bearer-token again"),
+        (vec![set("static-discovery/f", json!({"targets": ["other:80"]}))], "bearer-token-file of scraper/f"),
+        (
+            vec![
+                set("scraper/f", json!({"bearer-token-file": ""})),
+                set("static-discovery/f", json!({"targets": ["other:80"]})),
+                ("scraper/f", json!({"delete": ["bearer-token-file"]})),
+            ],
+            "bearer-token-file of scraper/f",
+        ),
         (vec![set("scraper/s", json!({"discoverer-id": "other"}))], "bearer-token"),
         (vec![set("scraper/s", json!({"relabel-configs": "[]"}))], "bearer-token"),
         (vec![set("static-discovery/d", json!({"targets": ["other:80"]}))], "bearer-token of scraper/s"),
@@ -380,6 +394,7 @@ fn changes_that_move_no_secret_are_accepted() {
         vec![set("alerta/", json!({"url": other})), set("alerta/", json!({"token": "own"}))],
         vec![set("alerta/", json!({"token": "own"})), set("alerta/", json!({"url": other}))],
         vec![set("slack/", json!({"url": "https://first/hook"})), set("slack/", json!({"url": other}))],
+        vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"port": 587}))],
         vec![set("snmptrap/", json!({"addr": "other:162"}))],
         vec![set("influxdb/db", json!({"urls": ["http://b:8086"], "http-shared-secret": true}))],
         vec![set("static-discovery/d", json!({"targets": ["b:80"], "enabled": true}))],

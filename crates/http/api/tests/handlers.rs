@@ -215,7 +215,7 @@ async fn secrets_are_not_shown() {
 
     let (status, response) =
         ask(&server, "POST", HANDLERS, &pager("(hidden)", json!([])).replace("pager\"", "b\"")).await;
-    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret, as any new handler or host needs it";
+    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret. To keep a stored one, export the handler again and keep its host";
     assert_eq!((status, &response["error"]), (400, &json!(why)));
 }
 

@@ -100,14 +100,14 @@ impl Transition<'_> {
             );
         }
 
-        let remedy = if *section == self.section && *option != TOKEN_FILE {
-            "set or clear it in the same request"
-        } else {
-            "clear it first and set it again afterwards"
-        };
+        if *section == self.section && *option != TOKEN_FILE {
+            return format!(
+                "the stored {option} must not go to another address: enter the {option} again together with the address"
+            );
+        }
         format!(
-            "the option {option} of {section}/{element} is stored for another address: {remedy}, \
-             or change the address in the configuration file"
+            "the {option} of {section}/{element} must not go to another address: clear it first and set it again \
+             afterwards, or make this change in the configuration file"
         )
     }
 }
