@@ -39,5 +39,4 @@ pub use search::{Flags, LoadedConfig, Search};
 pub use setting::{Field, RetiredKey, Setting, Shape, Table};
 pub use size::Size;
 pub use tables::Config;
-pub use url_password::replace_password;
 pub use validate::check_external_url;

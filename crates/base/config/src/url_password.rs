@@ -14,15 +14,11 @@ fn password(url: &str) -> Option<&str> {
 }
 
 /// Replaces the URL's password, if it has one.
-pub fn replace_password(url: &str, by: &str) -> String {
+pub(crate) fn redacted(url: &str) -> String {
     match password(url) {
-        Some(password) => url.replace(&format!(":{password}@"), &format!(":{by}@")),
+        Some(password) => url.replace(&format!(":{password}@"), &format!(":{REDACTED}@")),
         None => url.to_owned(),
     }
-}
-
-pub(crate) fn redacted(url: &str) -> String {
-    replace_password(url, REDACTED)
 }
 
 /// Restores the password of each URL that is the redacted form of a URL in `present`.
