@@ -59,9 +59,9 @@ async fn expect_squares(member: &Member, last: u64) {
     .await;
 }
 
-async fn cluster(dirs: &[tempfile::TempDir; 3], script: &str, change: impl Fn(&mut Options)) -> Vec<Member> {
+async fn cluster(dirs: &[tempfile::TempDir; 3], change: impl Fn(&mut Options)) -> Vec<Member> {
     let members = test_engine::three(dirs, change).await;
-    members[0].define("t", script).await;
+    members[0].define("t", SUM_OF_STEPS).await;
     for member in &members {
         until("the member to have its replicas", || member.engine.unready().is_empty()).await;
     }
@@ -92,7 +92,7 @@ async fn a_single_server_flushes_early_writes_before_it_stops() {
 async fn a_member_commits_early_writes_before_it_stops_whichever_disks_are_slow() {
     for first_slow in [0, 1] {
         let dirs = directories();
-        let mut members = cluster(&dirs, SUM_OF_STEPS, |_| {}).await;
+        let mut members = cluster(&dirs, |_| {}).await;
         for member in &members[first_slow..] {
             slow_down(member, FLUSH);
         }
@@ -109,8 +109,7 @@ async fn a_member_commits_early_writes_before_it_stops_whichever_disks_are_slow(
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn without_memory_for_the_queue_each_write_waits_for_its_flush() {
     let dirs = directories();
-    let members =
-        cluster(&dirs, SUM_OF_STEPS, |options| options.incoming_memory = MemoryBudget::new(100)).await;
+    let members = cluster(&dirs, |options| options.incoming_memory = MemoryBudget::new(100)).await;
     for member in &members {
         slow_down(member, FLUSH);
     }
@@ -123,8 +122,7 @@ async fn without_memory_for_the_queue_each_write_waits_for_its_flush() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_slow_member_without_quorum_returns_an_error() {
     let dirs = directories();
-    let mut members =
-        cluster(&dirs, SUM_OF_STEPS, |options| options.write_timeout = Duration::from_secs(3)).await;
+    let mut members = cluster(&dirs, |options| options.write_timeout = Duration::from_secs(3)).await;
     become_slow(&members[0], "m square=0 1").await;
 
     for member in members.split_off(1) {
@@ -138,11 +136,26 @@ async fn a_slow_member_without_quorum_returns_an_error() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_slow_member_returns_an_error_for_a_shard_without_a_leader() {
     let dirs = directories();
-    let mut members = cluster(&dirs, "stream|from().groupBy('host')|httpOut('last')", |options| {
-        options.write_timeout = Duration::from_secs(3);
-        options.cluster.as_mut().expect("a cluster").replication = 1;
+    let addresses = test_engine::cluster::three();
+    let open = async |number: usize| {
+        let configure = |options: &mut Options| {
+            test_engine::cluster::clustered(options, number, &addresses);
+            options.write_timeout = Duration::from_secs(3);
+            options.cluster.as_mut().expect("a cluster").replication = 1;
+        };
+        Member::open_with(dirs[number - 1].path(), configure).await
+    };
+    let mut members = futures::future::join_all([open(1), open(2), open(3)]).await;
+
+    // A member knows only the leaders of its own replicas, so this needs the merged status.
+    until_async("every member to vote and to lead a shard", async || {
+        let status = members[0].engine.cluster_status().await;
+        let leaders = status.members.iter().filter(|member| member.voter && member.leads > 0).count();
+        let is_ready = members.iter().all(|member| member.engine.unready().is_empty());
+        (leaders == members.len() && is_ready).then_some(()).ok_or(status.members)
     })
     .await;
+    members[0].define("t", "stream|from().groupBy('host')|httpOut('last')").await;
 
     // Enough hosts for every shard.
     let lines: String = (0..100).map(|host| format!("m,host=h{host} v=1 1\n")).collect();
