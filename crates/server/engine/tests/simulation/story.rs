@@ -1,6 +1,6 @@
 //! A cluster, its writers, and what happens to them.
 
-use super::coverage::Fault;
+use super::coverage::{Fault, Path};
 use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
@@ -196,6 +196,10 @@ impl Story {
             19 | 20 => return self.replace_disk().await,
             21 if self.cluster.isolate_after.is_none() => return self.damage_file().await,
             21 | 22 if self.cluster.isolate_after.is_some() => return self.change_members().await,
+            // Few steps allow this fault, so a seed keeps trying until it has had it.
+            23..=25 if Path::Isolated.times() > 0 && Fault::ReplacedDiskAfterIsolation.times() == 0 => {
+                return self.replace_disk().await;
+            }
             _ => self.happen_anywhere(),
         }
         Ok(())
