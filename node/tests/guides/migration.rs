@@ -165,6 +165,8 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     let url = |site: &Site| format!("http://127.0.0.1:{}", site.port());
     guide.here = vec![
         ("http://old:9092 backup", format!("{} backup", backups.url())),
+        // Unlike Kapacitor, its stand-in marks the destination of its subscription.
+        ("[http://old:9092]", format!("[{}?subscription={OLD_ID}]", url(&old_site))),
         ("http://old:9092", url(&old_site)),
         ("http://new:9092", url(&new_site)),
         ("-for 24h", "-for 2s -every 200ms -tolerance 500ms 2> /dev/null".to_owned()),
