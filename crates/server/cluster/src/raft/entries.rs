@@ -5,13 +5,13 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::Stream;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::Mutex;
-use store::Log;
+use store::{Flushes, Log};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
@@ -30,6 +30,9 @@ const WRITE_BYTES_MAX: usize = 16 << 20;
 
 /// Wait between two attempts to write to a full disk.
 const DISK_FULL_RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// The flushes that an election may still need after a member has saved its vote: those of another voter and of the winner.
+const ELECTION_FLUSHES: u32 = 3;
 
 /// Failure state that all parts of a group share: a fatal error, or a stall for lack of disk space.
 #[derive(Clone, Default)]
@@ -136,6 +139,8 @@ struct SharedLog {
 #[derive(Default)]
 struct Inner {
     vote: Option<Vote>,
+    /// When the election of `vote` should be over, if the other members' disks are as slow as this one.
+    election_end: Option<Instant>,
     purged: Option<EntryId>,
     last: Option<EntryId>,
     committed: Option<EntryId>,
@@ -193,6 +198,11 @@ impl Entries {
 
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.shared.inner.lock().vote
+    }
+
+    /// Whether the election that this member last voted in may still be waiting for disks.
+    pub(crate) fn awaits_election(&self) -> bool {
+        self.shared.inner.lock().election_end.is_some_and(|end| Instant::now() < end)
     }
 
     /// RocksDB queues every write behind a flush in progress. Waiting for it here would block the thread that serves all groups
@@ -453,6 +463,8 @@ impl RaftLogStorage<Types> for Entries {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let begun = Instant::now();
+
         // Once a vote is durable, openraft assumes that all earlier appends are durable too.
         let written = self.shared.inner.lock().written;
         if let Some(written) = written {
@@ -462,7 +474,11 @@ impl RaftLogStorage<Types> for Entries {
 
         let vote = *vote;
         self.blocking("save a vote", move |shared| shared.marks.save_vote(&vote)).await?;
-        let before = self.shared.inner.lock().vote.replace(vote);
+
+        let election_time = (begun.elapsed() * ELECTION_FLUSHES).min(Flushes::HUNG_AFTER);
+        let mut inner = self.shared.inner.lock();
+        inner.election_end = Some(Instant::now() + election_time);
+        let before = inner.vote.replace(vote);
         if before.is_none_or(|before| before.leader_id.term < vote.leader_id.term) {
             self.shared.elections.fetch_add(1, Ordering::Relaxed);
         }

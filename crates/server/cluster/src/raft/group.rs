@@ -132,6 +132,7 @@ impl Group {
             carrier: carrier.clone(),
             me: options.me,
             group,
+            entries: entries.clone(),
             spool: spool.clone(),
             silence: options.timing.election.end * 4,
             commit_notice_delay: options.timing.commit_notice_delay,

@@ -19,6 +19,7 @@ use openraft::network::{
 use openraft::raft::SnapshotResponse;
 
 use super::apply::SnapshotData;
+use super::entries::Entries;
 use super::link::Dialer;
 use super::spool::Spool;
 use super::stream::{self as session, Route};
@@ -27,6 +28,7 @@ use super::wire::{self, Candidacy, Offer, TransferRequest, TransferResponse, Vot
 use crate::carrier::{Carrier, CarryError, MemberId, Topic, kind};
 use raft_log::Position;
 use raft_log::codec::DecodeError;
+use store::Flushes;
 
 /// Size of a snapshot's frames.
 const FRAME_BYTES: usize = 1 << 20;
@@ -39,6 +41,7 @@ pub(crate) struct Network {
     pub carrier: Arc<dyn Carrier>,
     pub me: MemberId,
     pub group: u64,
+    pub entries: Entries,
     pub spool: Spool,
     /// Longest wait for a response.
     pub silence: Duration,
@@ -188,10 +191,16 @@ impl NetStreamAppend<Types> for Peer {
 
 impl NetVote<Types> for Peer {
     async fn vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
-        self.call(kind::VOTE, RPCTypes::Vote, &Candidacy::of(&request), option.hard_ttl()).await
+        // The voter flushes its vote before it responds.
+        let limit = option.hard_ttl() + Flushes::HUNG_AFTER;
+        self.call(kind::VOTE, RPCTypes::Vote, &Candidacy::of(&request), limit).await
     }
 
     async fn pre_vote(&mut self, request: VoteRequest, option: RPCOption) -> Result<VoteResponse, RpcError> {
+        // With flushes that outlast the election timeout, each election would otherwise interrupt the one before.
+        if self.network.entries.awaits_election() {
+            return Err(unreachable(&std::io::Error::other("an election is in progress")));
+        }
         self.call(kind::PRE_VOTE, RPCTypes::Vote, &Candidacy::of(&request), option.hard_ttl()).await
     }
 }

@@ -184,6 +184,37 @@ fn a_member_with_a_slow_disk_keeps_its_duties() {
 }
 
 #[test]
+fn members_elect_leaders_although_a_flush_outlasts_the_election_timeout() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        for group in (0..SHARDS).map(Some).chain([None]) {
+            scene.hand_over(group, 1).await;
+        }
+        for member in &scene.story.members {
+            member.stop_forcing_checkpoints();
+        }
+        let flush_time = cluster::raft::Timing::default().election.end;
+        for member in [2, 3] {
+            scene.client(member).with_disk(|log, state| {
+                log.slow_down(flush_time);
+                state.simulated().slow_down(flush_time);
+            });
+        }
+
+        scene.kill(1).await;
+        let survivors = [scene.client(2), scene.client(3)];
+        for group in (0..SHARDS as usize).map(Some).chain([None]) {
+            until_async("a leader", async || leader(&survivors, group).await.is_some()).await;
+        }
+        scene.write(2, &HOSTS, CRITICAL).await;
+        scene.wait_for(&HOSTS, CRITICAL).await;
+
+        scene.settle().await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn a_late_delivery_is_corrected_when_its_member_stalls_and_then_dies() {
     super::scene(async || {
         let Cast { mut scene, sick, healthy } = Cast::open(None, ControlRole::Follower).await;
