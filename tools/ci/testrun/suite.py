@@ -118,7 +118,10 @@ SELF_CONTAINED_TESTS = [
 RULES = [
     *(Rule(pattern, Suite.BASIC) for pattern in SELF_CONTAINED_TESTS),
     *(Rule(pattern, Suite.INTEGRATION) for patterns in INTEGRATION_TESTS.values() for pattern in patterns),
-    *(Rule(f"cluster-tests/scenarios::{name}", Suite.BASIC) for name in QUICK_SCENARIOS.values()),
+    # Their members and writers run on real timers. Beside other programs, that load leaves little CPU for progress.
+    *(Rule(f"cluster-tests/scenarios::{name}", Suite.BASIC, exclusive=True) for name in QUICK_SCENARIOS.values()),
+    # It keeps every core busy, and would starve the programs that run on real timers.
+    Rule("engine/simulation::*", Suite.BASIC, exclusive=True),
     Rule("cluster-tests/scenarios::*", Suite.LONG),
     # These start a Docker engine, which changes the network devices and firewall rules of the machine.
     Rule("cluster-tests/docker::*", Suite.LONG, exclusive=True),
