@@ -297,6 +297,10 @@ data_dir = "/d"
   endpoint = "login"
   url = "https://login"
   basic-auth = { username = "ann", password = "password" }
+[[consul]]
+  id = "c"
+  scheme = "https"
+  token = "token"
 [[scraper]]
   name = "s"
   bearer-token = "token"
@@ -350,6 +354,10 @@ fn a_secret_does_not_follow_an_address() {
         // The next change could set any address.
         (vec![own_alerta, set("alerta/", json!({"url": ""}))], "token"),
         (vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"host": "other"}))], "password"),
+        (vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"port": 2525}))], "password"),
+        (vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"tls": "none"}))], "password"),
+        (vec![set("consul/c", json!({"scheme": "http"}))], "enter the token again"),
+        (vec![set("influxdb/db", json!({"insecure-skip-verify": true}))], "enter the password again"),
         (vec![set("influxdb/db", json!({"urls": ["http://a:8086", other]}))], "enter the password again"),
         (
             vec![set("influxdb/db", json!({"urls": [other], "password": "", "http-shared-secret": true}))],
@@ -394,7 +402,8 @@ fn changes_that_move_no_secret_are_accepted() {
         vec![set("alerta/", json!({"url": other})), set("alerta/", json!({"token": "own"}))],
         vec![set("alerta/", json!({"token": "own"})), set("alerta/", json!({"url": other}))],
         vec![set("slack/", json!({"url": "https://first/hook"})), set("slack/", json!({"url": other}))],
-        vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"port": 587}))],
+        vec![set("smtp/", json!({"password": "p"})), set("smtp/", json!({"port": 25, "tls": "starttls"}))],
+        vec![set("scraper/s", json!({"scheme": "https"}))],
         vec![set("snmptrap/", json!({"addr": "other:162"}))],
         vec![set("influxdb/db", json!({"urls": ["http://b:8086"], "http-shared-secret": true}))],
         vec![set("static-discovery/d", json!({"targets": ["b:80"], "enabled": true}))],

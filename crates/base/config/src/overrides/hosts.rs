@@ -28,6 +28,16 @@ const ADDRESS_KEYS: [&str; 13] = [
     "urls",
 ];
 
+/// The keys that say how a section connects to its hosts, each with the values that expose no secret.
+const CONNECTION_KEYS: [(&str, &[&str]); 6] = [
+    ("insecure-skip-verify", &["false"]),
+    ("no-verify", &["false"]),
+    ("port", &[]),
+    ("scheme", &["https"]),
+    ("tls", &["implicit", "starttls"]),
+    ("use-ssl", &["true"]),
+];
+
 /// The keys of a discovery section that have no influence on its targets.
 const TIMING_KEYS: [&str; 3] = ["enabled", "refresh-interval", "timeout"];
 
@@ -129,6 +139,25 @@ impl Config {
         addresses.chain(self.target_rules(table)).collect()
     }
 
+    /// The hosts of a section, and how it connects to them: a secret must not reach another port, or travel less protected.
+    fn destination_of(&self, table: &dyn Table) -> Hosts {
+        let mut destination = self.hosts_of(table);
+        if destination.is_empty() {
+            return destination;
+        }
+
+        for (field, value) in options(table) {
+            let Some((key, safe)) = CONNECTION_KEYS.iter().find(|(key, _)| *key == field.key) else {
+                continue;
+            };
+            let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            if !safe.contains(&value.as_str()) {
+                destination.add(&format!("{key}={value}"));
+            }
+        }
+        destination
+    }
+
     /// The targets of a scraper are not known here, so the settings that select them stand in for its hosts.
     fn target_rules(&self, scraper: &dyn Table) -> Vec<String> {
         let text =
@@ -159,7 +188,7 @@ impl Config {
                     for value in self.secrets_in(field, value) {
                         let element = name_of(section, table);
                         let secret = Secret { section: section.key, element, option: field.option(), value };
-                        secrets.insert(secret, self.hosts_of(table));
+                        secrets.insert(secret, self.destination_of(table));
                     }
                 }
             }
