@@ -20,19 +20,24 @@ fn define_sum(server: &Server) {
     assert_eq!(response.status, 200, "{}", response.body);
 }
 
-/// The sum of all accepted values, which must be below a million. Call it once for each task.
-fn final_sum(server: &Server) -> f64 {
+/// The sum of all accepted values, which must be below a million. `call` counts the calls for a task, from 1.
+fn sum(server: &Server, call: u32) -> f64 {
     const MARKER: f64 = 1e6;
-    server.write("d", "r", &format!("m v={MARKER} 4000"));
+    server.write("d", "r", &format!("m v={MARKER} {}", 4000 + call));
+    let markers = MARKER * f64::from(call);
 
     let mut sum = 0.0;
     until("the last point", || {
         let body = server.request("GET", "/kapacitor/v1/tasks/t/sum", "").body;
         let output: Value = serde_json::from_str(&body).unwrap_or_default();
         sum = output["series"][0]["values"][0][1].as_f64().unwrap_or_default();
-        sum >= MARKER
+        sum >= markers
     });
-    sum - MARKER
+    sum - markers
+}
+
+fn final_sum(server: &Server) -> f64 {
+    sum(server, 1)
 }
 
 /// Returns when all threads have stopped.
@@ -132,28 +137,25 @@ fn identical_writes_that_got_responses_all_count() {
     let server = site.start();
     define_sum(&server);
 
-    let mut half_closed = 0.0;
-    for time in 1..=20 {
-        let body = format!("m v=1 {time}");
+    let mut expected = 0.0;
+    for round in 1..=20 {
+        let body = format!("m v=1 {round}");
         pause(&server);
         let mut stream = send(&site, "nc", &body);
         stream.shutdown(Shutdown::Write).expect("half closed");
         server.signal(libc::SIGCONT);
 
-        // The server may drop a half-closed request without a response, also while its points are being flushed.
+        // The server drops a half-closed request when it notices the close, which may be before or after it has logged the points.
         let mut response = String::new();
         let _ = stream.read_to_string(&mut response);
-        if response.starts_with("HTTP/1.1 204") {
-            half_closed += 1.0;
-        }
+        let counted = sum(&server, 2 * round - 1) - expected;
+        let may_be_dropped = !response.starts_with("HTTP/1.1 204");
+        assert!(counted == 1.0 || (counted == 0.0 && may_be_dropped), "{counted} after {response:?}");
 
         for _ in 0..2 {
             assert_eq!(status(send(&site, "curl", &body)), 204);
         }
+        expected += counted + 2.0;
+        assert_eq!(sum(&server, 2 * round), expected);
     }
-    let sum = final_sum(&server);
-    assert!(
-        (40.0 + half_closed..=60.0).contains(&sum),
-        "{sum} with {half_closed} responses to half-closed writes"
-    );
 }
