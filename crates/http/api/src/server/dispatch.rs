@@ -106,6 +106,7 @@ pub async fn handle(
     let gzip = gzip::is_accepted(request.headers());
     let id = request_id(server.node);
     let is_page = pages::is_page(request.uri().path());
+    let is_form = is_page && request.method() == Method::POST;
     let is_write = permissions::resource(request.uri().path()) == permissions::WRITE;
     let is_ping = request.uri().path() == "/kapacitor/v1/ping";
     let client = Client::new(peer);
@@ -133,6 +134,11 @@ pub async fn handle(
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(ACCESS_CONTROL_ALLOW_METHODS, CORS_METHODS);
         headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, CORS_HEADERS);
+    }
+
+    // The response to a form may repeat the secrets that were typed into it.
+    if is_form {
+        headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
 
     if server.engine.is_isolated() {

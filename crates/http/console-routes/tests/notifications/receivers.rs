@@ -230,6 +230,7 @@ async fn a_refused_edit_keeps_what_was_typed() {
         let form = save(Form::of(&server.get(&format!("{address}&edit=yes")).await));
         let refused = form.with(&[("option-url", &url)]).submit(&server).await;
         shows(&refused, &["Not saved: ", "headers again"]);
+        assert_eq!(refused.header("Cache-Control"), Some("no-store"));
         assert!(!refused.text().contains(SECRET), "{}", refused.text());
 
         let form = save(Form::of(&refused)).with(&[("option-headers", "X-Key: new")]);
