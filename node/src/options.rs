@@ -368,16 +368,18 @@ fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
             evaluation_interval: section.evaluation_interval,
             query_offset: section.query_offset,
             external_labels: section.external_labels.clone(),
-            headers: section.headers.clone(),
-            basic: (!section.username.is_empty())
-                .then(|| (section.username.clone(), section.password.clone())),
-            token: (!section.token.is_empty()).then(|| section.token.clone()),
-            tls: influx::Tls {
-                ca: section.ssl_ca.clone(),
-                cert: section.ssl_cert.clone(),
-                key: section.ssl_key.clone(),
-                insecure_skip_verify: section.insecure_skip_verify,
-                ..influx::Tls::default()
+            client: prometheus::ClientSettings {
+                headers: section.headers.clone(),
+                basic: (!section.username.is_empty())
+                    .then(|| (section.username.clone(), section.password.clone())),
+                token: (!section.token.is_empty()).then(|| section.token.clone()),
+                tls: influx::Tls {
+                    ca: section.ssl_ca.clone(),
+                    cert: section.ssl_cert.clone(),
+                    key: section.ssl_key.clone(),
+                    insecure_skip_verify: section.insecure_skip_verify,
+                    ..influx::Tls::default()
+                },
             },
             timeout: section.timeout,
             concurrency: usize::try_from(section.concurrency).unwrap_or(1),

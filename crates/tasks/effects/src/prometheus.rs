@@ -1,11 +1,13 @@
 //! Evaluates rule groups in the stores that have Prometheus' query API.
 
+mod client;
 mod evaluation;
 mod remote_write;
 mod response;
 mod store;
 mod written;
 
+pub use client::ClientSettings;
 pub use response::RangeSeries;
 pub use store::{Settings, Store, Stores};
 pub(crate) use written::WrittenSeries;

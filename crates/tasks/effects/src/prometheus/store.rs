@@ -1,16 +1,17 @@
 //! The client of one store, and the list of those that are configured.
 
+use super::client::{ClientSettings, StoreClient};
 use super::response::{self, RangeSeries};
 use super::{compute, remote_write};
 use crate::clusters::response_budget;
-use http_client::{SettingError, Tls, root_cause};
+use bytes::Bytes;
+use http_client::{SettingError, root_cause};
 use limits::{Failure, permanent};
 use model::{TagSet, Time};
 use pipeline::nodes::rule_group::evaluation::Fault;
 use prometheus_rules::Group;
 use prometheus_rules::results::Sample;
-use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
-use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use reqwest::{Response, StatusCode, Url};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -41,11 +42,7 @@ pub struct Settings {
     pub evaluation_interval: Duration,
     pub query_offset: Duration,
     pub external_labels: BTreeMap<String, String>,
-    pub headers: BTreeMap<String, String>,
-    /// User and password.
-    pub basic: Option<(String, String)>,
-    pub token: Option<String>,
-    pub tls: Tls,
+    pub client: ClientSettings,
     pub timeout: Duration,
     pub concurrency: usize,
 }
@@ -62,12 +59,9 @@ pub struct Store {
     query_url: Url,
     range_url: Url,
     write_url: Option<Url>,
-    headers: HeaderMap,
-    basic: Option<(String, String)>,
-    token: Option<String>,
     timeout: Duration,
     requests: Semaphore,
-    client: Client,
+    client: StoreClient,
 }
 
 /// In the order of the configuration.
@@ -123,12 +117,9 @@ impl Store {
             query_url: endpoint("query"),
             range_url: endpoint("query_range"),
             write_url: write_url.map(|url| parse("remote-write-url", url)).transpose()?,
-            headers: header_map(&settings.headers)?,
-            basic: settings.basic,
-            token: settings.token,
             timeout: settings.timeout,
             requests: Semaphore::new(settings.concurrency),
-            client: http_client::client(&settings.tls, None)?,
+            client: StoreClient::new(settings.client)?,
         })
     }
 
@@ -171,8 +162,8 @@ impl Store {
         form: String,
         parse: impl FnOnce(StatusCode, &[u8]) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let request = self.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
-        self.exchange(request, async |mut response: Response| {
+        let headers = [("Content-Type", "application/x-www-form-urlencoded")];
+        self.exchange(url, &headers, form.into(), async |mut response: Response| {
             let mut memory = response_budget().reserve();
             let mut body = Vec::new();
             while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(&error))? {
@@ -209,36 +200,28 @@ impl Store {
 
     async fn send_samples(&self, time: Time, series: &[(TagSet, f64)]) -> Result<(), Fault> {
         let Some(url) = &self.write_url else { return Ok(()) };
-        let request = self
-            .post(url)
-            .header(CONTENT_TYPE, "application/x-protobuf")
-            .header(CONTENT_ENCODING, "snappy")
-            .header("X-Prometheus-Remote-Write-Version", "0.1.0")
-            .body(remote_write::encode(time, series));
+        let headers = [
+            ("Content-Type", "application/x-protobuf"),
+            ("Content-Encoding", "snappy"),
+            ("X-Prometheus-Remote-Write-Version", "0.1.0"),
+        ];
+        let body = remote_write::encode(time, series).into();
 
-        let written = self.exchange(request, check_written).await;
+        let written = self.exchange(url, &headers, body, check_written).await;
         written.map_err(|fault| Fault { why: format!("remote write: {}", fault.why), ..fault })
-    }
-
-    fn post(&self, url: &Url) -> RequestBuilder {
-        let mut request = self.client.post(url.clone()).headers(self.headers.clone());
-        if let Some(token) = &self.token {
-            request = request.bearer_auth(token);
-        } else if let Some((user, password)) = &self.basic {
-            request = request.basic_auth(user, Some(password));
-        }
-        request
     }
 
     /// The timeout includes the wait for the store's other requests, so that a store that hangs builds up no queue.
     async fn exchange<T>(
         &self,
-        request: RequestBuilder,
+        url: &Url,
+        headers: &[(&'static str, &'static str)],
+        body: Bytes,
         read: impl AsyncFnOnce(Response) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let exchange = async {
             let _permit = self.requests.acquire().await;
-            read(http_client::send(request).await.map_err(|error| unreachable(&error))?).await
+            read(self.client.post(url, headers, body).await.map_err(Fault::of_store)?).await
         };
 
         let timed_out = |_| Fault::of_store(format!("the store has not responded within {:?}", self.timeout));
@@ -260,18 +243,6 @@ async fn check_written(response: Response) -> Result<(), Fault> {
     let why = format!("the store responds with {status}: {}", String::from_utf8_lossy(&body).trim());
     let is_about_samples = matches!(status, StatusCode::BAD_REQUEST | StatusCode::CONFLICT);
     Err(if is_about_samples { Fault::of_rule(why) } else { Fault::of_store(why) })
-}
-
-/// Errors do not quote the values, which may be secrets.
-fn header_map(headers: &BTreeMap<String, String>) -> Result<HeaderMap, String> {
-    let header = |(name, value): (&String, &String)| match (
-        HeaderName::try_from(name),
-        HeaderValue::try_from(value),
-    ) {
-        (Ok(name), Ok(value)) => Ok((name, value)),
-        _ => Err(format!("headers: {name:?} has a character that HTTP does not allow")),
-    };
-    headers.iter().map(header).collect()
 }
 
 /// All stores accept this form, whereas Loki reads a number as nanoseconds.
