@@ -75,8 +75,8 @@ impl Default for Timeouts {
             request_headers: Duration::from_secs(30),
             request_body: Duration::from_secs(60),
             unread_response: Duration::from_secs(60),
-            // Clients close idle connections after 90 seconds.
-            idle: Duration::from_secs(180),
+            // The client must close first, or a request can meet the close. Prometheus waits five minutes.
+            idle: Duration::from_secs(360),
             response_memory: Duration::from_secs(10),
             check_interval: Duration::from_secs(5),
             page_refresh: Duration::from_secs(2),

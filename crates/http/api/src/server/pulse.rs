@@ -217,7 +217,7 @@ mod tests {
     }
 
     const HEADERS_TIMEOUT: Duration = Duration::from_secs(30);
-    const IDLE: u64 = 180;
+    const IDLE: u64 = 360;
     const UNREAD: u64 = 60;
 
     #[tokio::test]
