@@ -12,5 +12,5 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     }
     check_input(|lines| opentsdb::put(text, lines));
     check_input(|lines| opentsdb::points(text.as_bytes(), lines));
-    check_input(|lines| otlp::Reader { scope_attributes: true }.json(text.as_bytes(), lines));
+    check_input(|lines| otlp::Reader { scope_attributes: true, watched: &Default::default() }.json(text.as_bytes(), lines));
 });

@@ -12,10 +12,12 @@ mod packed;
 pub mod prometheus;
 mod protobuf;
 pub mod remote_write;
+mod staleness;
 
 pub use error::Error;
 pub use lines::{ConversionStats, Lines, Series, Value};
 pub use packed::EncodedBody;
+pub use staleness::Staleness;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const NANOS_PER_MILLI: i64 = 1_000_000;

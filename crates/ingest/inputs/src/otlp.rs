@@ -19,25 +19,43 @@ mod protobuf;
 mod response;
 
 use crate::lines::Tags;
-use crate::{Error, Lines, Series, Value};
+use crate::{Error, Lines, Series, Staleness, Value};
+use model::ended::Measurements;
 pub use response::{json_response, protobuf_error, protobuf_response};
 use std::borrow::Cow;
 
 /// Reads requests.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Reader {
+#[derive(Clone, Copy, Debug)]
+pub struct Reader<'w> {
     /// Makes tags of the attributes of the instrumentation scope.
     pub scope_attributes: bool,
+    /// The measurements whose stale markers count.
+    pub watched: &'w Measurements,
 }
 
-impl Reader {
-    pub fn json(self, body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
-        json::request(body, self, lines)
+impl<'w> Reader<'w> {
+    pub fn json(self, body: &[u8], lines: &mut Lines<'_>) -> Result<Staleness, Error> {
+        let mut output = self.output(lines);
+        json::request(body, self, &mut output)?;
+        Ok(output.staleness)
     }
 
-    pub fn protobuf(self, body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
-        protobuf::request(body, self, lines)
+    pub fn protobuf(self, body: &[u8], lines: &mut Lines<'_>) -> Result<Staleness, Error> {
+        let mut output = self.output(lines);
+        protobuf::request(body, self, &mut output)?;
+        Ok(output.staleness)
     }
+
+    fn output<'s>(self, lines: &'w mut Lines<'s>) -> Output<'w, 's> {
+        Output { lines, watched: self.watched, staleness: Staleness::default() }
+    }
+}
+
+/// Receives the data points of one request.
+struct Output<'o, 's> {
+    lines: &'o mut Lines<'s>,
+    watched: &'o Measurements,
+    staleness: Staleness,
 }
 
 /// Most buckets, bounds or quantiles of a data point.
@@ -61,7 +79,7 @@ impl Kind {
     }
 }
 
-/// The flag of a data point without a value: its series has ended.
+/// The flag of a data point without a value, which is how the Collector sends a stale marker.
 const NO_VALUE: u64 = 1;
 
 /// The tags of resource and scope, or the error that all data points below them get.
@@ -92,9 +110,11 @@ impl DataPoint<'_> {
         kind: Kind,
         metric: &str,
         inherited: &InheritedTags<'_>,
-        lines: &mut Lines<'_>,
+        output: &mut Output<'_, '_>,
     ) -> Result<(), Error> {
-        if self.flags & NO_VALUE != 0 {
+        let is_stale = self.flags & NO_VALUE != 0;
+        let time = (self.time > 0).then_some(self.time.cast_signed());
+        if is_stale && (time.is_none() || !output.watched.contains(metric)) {
             return Ok(());
         }
 
@@ -102,6 +122,14 @@ impl DataPoint<'_> {
         let inherited = inherited.as_ref().map_err(Error::clone)?;
         series.tags.append(inherited)?;
         series.tags.append(&self.attributes)?;
+
+        if let Some(time) = time {
+            if is_stale {
+                return output.staleness.note_marker(&mut series, time, output.lines);
+            }
+            let is_zero = self.value == Some(Value::Float(0.0)) || self.value == Some(Value::Int(0));
+            output.staleness.note_sample(metric, is_zero, time);
+        }
 
         let mut fields: Vec<(Cow<'_, str>, Value)> = Vec::new();
         let mut add =
@@ -129,7 +157,7 @@ impl DataPoint<'_> {
         }
 
         let fields: Vec<(&str, Value)> = fields.iter().map(|(name, value)| (&**name, *value)).collect();
-        lines.point(&mut series, &fields, (self.time > 0).then_some(self.time.cast_signed()))
+        output.lines.point(&mut series, &fields, time)
     }
 
     /// Adds how many values were at or below each bound.

@@ -1,10 +1,9 @@
 //! Prometheus remote write, versions 1 and 2: protobuf, which is sent in snappy.
 
 use crate::protobuf::{Message, Wire, text, varints};
-use crate::{Error, Lines, NANOS_PER_MILLI, Series, Value};
-use model::ended::{self, Measurements};
+use crate::{Error, Lines, NANOS_PER_MILLI, Series, Staleness, Value};
+use model::ended::Measurements;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Measurement of series without a name.
 const NAMELESS: &str = "prom_metric_not_specified";
@@ -16,15 +15,6 @@ const SYMBOLS_MAX: usize = 1_000_000;
 
 /// The NaN with which Prometheus marks a series as stale.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
-
-/// What a request says about series that may have ended.
-#[derive(Debug, Default)]
-pub struct Staleness {
-    /// The times of samples of `up` that are 0. A stale marker with such a time only means that a scrape has failed.
-    pub failed_scrapes: BTreeSet<i64>,
-    /// The [markers](model::ended) that would confirm the stale markers, as line protocol, by their time.
-    pub confirmations: BTreeMap<i64, Vec<u8>>,
-}
 
 /// The outcome of a request.
 #[derive(Debug, Default)]
@@ -191,12 +181,7 @@ impl Request<'_> {
     ) -> Result<(), Error> {
         let staleness = &mut self.received.staleness;
         if value.to_bits() == STALE && self.watched.contains(&series.measurement) {
-            lines.marker(series, ended::SUSPECTED, time)?;
-
-            let mut keep = |line: &[u8]| staleness.confirmations.entry(time).or_default().extend(line);
-            let mut confirmation = Lines::new(usize::MAX, &mut keep);
-            confirmation.marker(series, ended::CONFIRMED, time)?;
-            confirmation.finish();
+            staleness.note_marker(series, time, lines)?;
         }
 
         // A stale marker, or a quantile without observations. There is no value to lose.
@@ -208,9 +193,7 @@ impl Request<'_> {
             return Ok(());
         }
 
-        if value == 0.0 && series.measurement == "up" {
-            staleness.failed_scrapes.insert(time);
-        }
+        staleness.note_sample(&series.measurement, value == 0.0, time);
         lines.point(series, &[("value", Value::Float(value))], Some(time))
     }
 }

@@ -93,7 +93,8 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
     };
     let scraped = |format| lines(|lines| scrape(input, format, options, lines).map(drop));
 
-    let reader = otlp::Reader { scope_attributes: !setting(settings, "scope-attributes").is_empty() };
+    let scope_attributes = !setting(settings, "scope-attributes").is_empty();
+    let reader = otlp::Reader { scope_attributes, watched: &Default::default() };
     match kind {
         "graphite" => graphite(settings, input),
         "collectd" => collectd(settings, input),
@@ -120,12 +121,16 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
             lines(|lines| remote_write::v2(&body, &Default::default(), lines).map(drop))
         }
         "otlp" => {
-            let of_json = lines(|lines| reader.json(input.as_bytes(), lines));
+            let of_json = lines(|lines| reader.json(input.as_bytes(), lines).map(drop));
             let body = encode::message("ExportMetricsServiceRequest", input);
-            assert_eq!(lines(|lines| reader.protobuf(&body, lines)), of_json, "protobuf and JSON of {input}");
+            assert_eq!(
+                lines(|lines| reader.protobuf(&body, lines).map(drop)),
+                of_json,
+                "protobuf and JSON of {input}"
+            );
             of_json
         }
-        "otlp json" => lines(|lines| reader.json(input.as_bytes(), lines)),
+        "otlp json" => lines(|lines| reader.json(input.as_bytes(), lines).map(drop)),
         other => panic!("there is no kind {other}"),
     }
 }

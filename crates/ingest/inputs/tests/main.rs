@@ -3,3 +3,4 @@
 mod cases;
 mod encode;
 mod properties;
+mod staleness;

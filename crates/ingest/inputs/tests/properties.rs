@@ -6,8 +6,10 @@ use inputs::graphite::Templates;
 use inputs::prometheus::{Format, Options, scrape};
 use inputs::{EncodedBody, Error, Lines, Series, Value, opentsdb, otlp, remote_write};
 use line::{Builder, LANE_NONE, Limits, MORE_NONE, Parser, Precision, Router, SeriesIndex, Slot};
+use model::ended::Measurements;
 use model::{Origin, TagSet};
 use proptest::prelude::*;
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::sync::Arc;
 
@@ -70,10 +72,16 @@ const SCRAPED: &str = "m{a=\"b\\n\",c=\"d\"} 1.5 7 # {e=\"f\"} 1\n# EOF\n";
 const PACKET: &[u8] =
     b"\0\0\0\x06h\0\0\x02\0\x06p\0\0\x04\0\x06t\0\0\x06\0\x0f\0\x01\x01\0\0\0\0\0\0\xf0\x3f";
 
+/// A reader that keeps all attributes.
+fn otlp_reader() -> otlp::Reader<'static> {
+    static WATCHED: Measurements = Measurements { all: false, names: BTreeSet::new() };
+    otlp::Reader { scope_attributes: true, watched: &WATCHED }
+}
+
 /// Gives the bytes to all parsers.
 fn try_all(bytes: &[u8]) {
-    accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(bytes, lines));
-    accepted(|lines| otlp::Reader { scope_attributes: true }.json(bytes, lines));
+    accepted(|lines| otlp_reader().protobuf(bytes, lines).map(drop));
+    accepted(|lines| otlp_reader().json(bytes, lines).map(drop));
     accepted(|lines| opentsdb::points(bytes, lines).map(drop));
     accepted(|lines| remote_write::v1(bytes, &Default::default(), lines).map(drop));
     accepted(|lines| remote_write::v2(bytes, &Default::default(), lines).map(drop));
@@ -160,7 +168,7 @@ proptest! {
 fn undamaged_requests_have_points() {
     let points = |recorder: SeriesRecorder| recorder.0.len();
     let otlp = encode::message("ExportMetricsServiceRequest", OTLP);
-    assert_eq!(points(accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines))), 3);
+    assert_eq!(points(accepted(|lines| otlp_reader().protobuf(&otlp, lines).map(drop))), 3);
     let remote = encode::message("WriteRequest", REMOTE);
     assert_eq!(points(accepted(|lines| remote_write::v1(&remote, &Default::default(), lines).map(drop))), 1);
     let mut types = Types::default();
@@ -210,7 +218,7 @@ fn points_are_measured_without_writing_them() {
     let mut measured = Lines::measure(1 << 20);
     let mut written = Lines::new(1 << 20, &mut nothing);
     for lines in [&mut measured, &mut written] {
-        assert_eq!(otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines), Ok(()));
+        assert_eq!(otlp_reader().protobuf(&otlp, lines).map(drop), Ok(()));
     }
 
     let measured = measured.finish();
@@ -258,7 +266,7 @@ fn a_nested_attribute_costs_its_own_data_point() {
     let request = OTLP.replace("\"asInt\": \"1\", ", &format!("\"asInt\": \"1\"}}, {{\"asInt\": \"2\", \"attributes\": [{{\"key\": \"a\", \"value\": {deep}}}]}}, {{\"asInt\": \"3\", "));
     let mut sink = |_: &[u8]| {};
     let mut lines = Lines::new(1 << 20, &mut sink);
-    assert_eq!(otlp::Reader { scope_attributes: true }.json(request.as_bytes(), &mut lines), Ok(()));
+    assert_eq!(otlp_reader().json(request.as_bytes(), &mut lines).map(drop), Ok(()));
     let written = lines.finish();
     assert_eq!((written.points, written.rejected), (4, 1), "{}", written.rejection);
 }

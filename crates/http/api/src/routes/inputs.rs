@@ -10,7 +10,7 @@ use crate::reply::{Content, Reply};
 use engine::{Engine, WriteError};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use inputs::{ConversionStats, EncodedBody, Error, Lines, opentsdb, otlp, remote_write};
+use inputs::{ConversionStats, EncodedBody, Error, Lines, Staleness, opentsdb, otlp, remote_write};
 use limits::budget::Reservation;
 use line::Precision;
 use serde_json::{Value, json};
@@ -41,6 +41,11 @@ struct Destination {
 impl Destination {
     fn of(call: &Call, input: &'static str) -> Destination {
         Destination { input, db: call.param("db").into_owned(), rp: call.param("rp").into_owned() }
+    }
+
+    /// The database and the retention policy.
+    fn place(&self) -> (String, String) {
+        (self.db.clone(), self.rp.clone())
     }
 }
 
@@ -74,14 +79,13 @@ async fn remote_write(mut call: Call) -> Reply {
     };
 
     let encoding = encoding(&call);
-    let place = (destination.db.clone(), destination.rp.clone());
+    let place = destination.place();
     let ingested = ingest(&mut call, destination, |body| snappy(body, &encoding), parse);
     let (written, remote_write::Received { samples, staleness }) = match ingested.await {
         Ok(ingested) => ingested,
         Err(reply) => return reply,
     };
-    call.server.engine.host.targets.note_failed_scrapes(staleness.failed_scrapes);
-    call.server.engine.confirm_stale_markers(place, staleness.confirmations);
+    end_stale_series(&call, place, staleness);
 
     let reply = match written.rejected {
         0 => Reply::no_content(),
@@ -92,6 +96,12 @@ async fn remote_write(mut call: Call) -> Reply {
         }
     };
     if is_v2 { reply.samples_written(samples - written.rejected) } else { reply }
+}
+
+/// Ends the series that a request has marked as stale, unless their scrape turns out to have failed.
+fn end_stale_series(call: &Call, place: (String, String), staleness: Staleness) {
+    call.server.engine.host.targets.note_failed_scrapes(staleness.failed_scrapes);
+    call.server.engine.confirm_stale_markers(place, staleness.confirmations);
 }
 
 /// The `proto` parameter of a content type.
@@ -111,16 +121,9 @@ pub async fn otlp(mut call: Call) -> Reply {
 
     let is_json = call.header(CONTENT_TYPE).starts_with("application/json");
     let encoding = encoding(&call);
-    let reader = otlp_reader(&call);
-    let parse = |body: &[u8], lines: &mut Lines<'_>| {
-        if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
-    };
-
-    match ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
-        Ok((written, ())) if is_json => {
-            Reply::new(StatusCode::OK, Content::Json, otlp::json_response(&written))
-        }
-        Ok((written, ())) => Reply::new(StatusCode::OK, Content::Protobuf, otlp::protobuf_response(&written)),
+    match ingest_otlp(&mut call, destination, |body| by_encoding(body, &encoding), is_json).await {
+        Ok(written) if is_json => Reply::new(StatusCode::OK, Content::Json, otlp::json_response(&written)),
+        Ok(written) => Reply::new(StatusCode::OK, Content::Protobuf, otlp::protobuf_response(&written)),
         Err(reply) => {
             // Senders retry only a few of the 5xx statuses, so report all of them as 503.
             let is_temporary = reply.status.is_server_error();
@@ -173,9 +176,24 @@ pub async fn opentsdb(mut call: Call) -> Reply {
     ))
 }
 
-fn otlp_reader(call: &Call) -> otlp::Reader {
+/// [`ingest`] for a request of OpenTelemetry.
+async fn ingest_otlp(
+    call: &mut Call,
+    destination: Destination,
+    packed: impl Fn(&[u8]) -> Result<EncodedBody<'_>, Error> + Send + Sync,
+    is_json: bool,
+) -> Result<ConversionStats, Reply> {
     let scope_attributes = call.server.engine.configuration().borrow().opentelemetry.scope_attributes;
-    otlp::Reader { scope_attributes }
+    let watched = call.server.engine.expiring_measurements();
+    let reader = otlp::Reader { scope_attributes, watched: &watched };
+    let parse = |body: &[u8], lines: &mut Lines<'_>| {
+        if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
+    };
+
+    let place = destination.place();
+    let (written, staleness) = ingest(call, destination, packed, parse).await?;
+    end_stale_series(call, place, staleness);
+    Ok(written)
 }
 
 fn utf8(body: &[u8]) -> Result<Cow<'_, [u8]>, Error> {

@@ -1,9 +1,9 @@
 //! `ExportMetricsServiceRequest` in JSON.
 
-use super::{DataPoint, InheritedTags, Kind, Reader, any, check_parts};
+use super::{DataPoint, InheritedTags, Kind, Output, Reader, any, check_parts};
 use crate::json::{Number, check_length, elements};
 use crate::lines::Tags;
-use crate::{Error, Lines, Value};
+use crate::{Error, Value};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -126,7 +126,7 @@ fn for_each_element<'a>(
 }
 
 /// Reads a request.
-pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(), Error> {
+pub fn request(body: &[u8], reader: Reader<'_>, output: &mut Output<'_, '_>) -> Result<(), Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
     for_each_element(read::<Request<'_>>(body)?.resource_metrics, |text| {
         let ResourceMetrics { resource, scope_metrics } = read(text)?;
@@ -137,12 +137,12 @@ pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(),
                 Some(scope) => resource.clone().and_then(|tags| with_scope(tags, scope, reader)),
                 None => resource.clone(),
             };
-            for_each_element(metrics, |text| metric(&read(text)?, &inherited, lines))
+            for_each_element(metrics, |text| metric(&read(text)?, &inherited, output))
         })
     })
 }
 
-fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader) -> InheritedTags<'a> {
+fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader<'_>) -> InheritedTags<'a> {
     tags.push("otel.library.name".into(), scope.name)?;
     tags.push("otel.library.version".into(), scope.version)?;
     with_attributes(tags, if reader.scope_attributes { scope.attributes } else { None })
@@ -161,7 +161,11 @@ fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> InheritedTags<'a> 
     Ok(tags)
 }
 
-fn metric(metric: &Metric<'_>, inherited: &InheritedTags<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
+fn metric(
+    metric: &Metric<'_>,
+    inherited: &InheritedTags<'_>,
+    output: &mut Output<'_, '_>,
+) -> Result<(), Error> {
     let kind_of_sum = |sum: &Data<'_>| Kind::of_sum(sum.aggregation_temporality, sum.is_monotonic);
     let all = [
         (Kind::Gauge, &metric.gauge),
@@ -178,8 +182,8 @@ fn metric(metric: &Metric<'_>, inherited: &InheritedTags<'_>, lines: &mut Lines<
                 Ok(()) => data_point(read(text)?),
                 Err(error) => Err(error),
             };
-            let written = point.and_then(|point| point.write(kind, &metric.name, inherited, lines));
-            lines.or_reject(written)
+            let written = point.and_then(|point| point.write(kind, &metric.name, inherited, output));
+            output.lines.or_reject(written)
         })?;
     }
     Ok(())

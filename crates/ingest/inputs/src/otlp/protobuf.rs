@@ -1,13 +1,13 @@
 //! `ExportMetricsServiceRequest` in protobuf.
 
-use super::{DataPoint, InheritedTags, Kind, Reader, any, check_parts};
+use super::{DataPoint, InheritedTags, Kind, Output, Reader, any, check_parts};
 use crate::lines::Tags;
 use crate::protobuf::{Message, Wire, fixed64, text};
-use crate::{Error, Lines, Value};
+use crate::{Error, Value};
 use std::borrow::Cow;
 
 /// Reads a request.
-pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(), Error> {
+pub fn request(body: &[u8], reader: Reader<'_>, output: &mut Output<'_, '_>) -> Result<(), Error> {
     for resource_metrics in messages(body, 1) {
         let resource_metrics = resource_metrics?;
         let resource = resource_tags(resource_metrics);
@@ -15,7 +15,7 @@ pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(),
             let scope_metrics = scope_metrics?;
             let inherited = resource.clone().and_then(|tags| with_scope(tags, scope_metrics, reader));
             for metric in messages(scope_metrics, 2) {
-                write_metric(metric?, &inherited, lines)?;
+                write_metric(metric?, &inherited, output)?;
             }
         }
     }
@@ -41,7 +41,7 @@ fn resource_tags(resource_metrics: &[u8]) -> InheritedTags<'_> {
     Ok(tags)
 }
 
-fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader) -> InheritedTags<'a> {
+fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader<'_>) -> InheritedTags<'a> {
     for scope in messages(scope_metrics, 1) {
         for field in Message(scope?) {
             match field? {
@@ -75,7 +75,11 @@ fn add_attribute<'a>(message: &'a [u8], tags: &mut Tags<'a>) -> Result<(), Error
     tags.push(key, any::from_protobuf(value)?)
 }
 
-fn write_metric(metric: &[u8], inherited: &InheritedTags<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
+fn write_metric(
+    metric: &[u8],
+    inherited: &InheritedTags<'_>,
+    output: &mut Output<'_, '_>,
+) -> Result<(), Error> {
     let mut name = Cow::default();
     for field in messages(metric, 1) {
         name = text(field?);
@@ -94,8 +98,8 @@ fn write_metric(metric: &[u8], inherited: &InheritedTags<'_>, lines: &mut Lines<
         let is_exponential = number == 10;
         for point in messages(data, 1) {
             let point = data_point(point?, kind, is_exponential);
-            let written = point.and_then(|point| point.write(kind, &name, inherited, lines));
-            lines.or_reject(written)?;
+            let written = point.and_then(|point| point.write(kind, &name, inherited, output));
+            output.lines.or_reject(written)?;
         }
     }
     Ok(())

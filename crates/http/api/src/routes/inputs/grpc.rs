@@ -1,14 +1,14 @@
 //! OpenTelemetry over gRPC. The body of a call is one length-prefixed message. The status follows the response in
 //! trailers.
 
-use super::{Destination, ingest, otlp_reader};
+use super::{Destination, ingest_otlp};
 use crate::call::Call;
 use crate::reply::{Content, Reply};
 use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode};
 use http_body_util::{BodyExt, Full};
-use inputs::{EncodedBody, Error, Lines, otlp};
+use inputs::{EncodedBody, Error, otlp};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -22,10 +22,9 @@ pub async fn export(mut call: Call) -> Reply {
     let (db, rp) = call.server.settings.opentelemetry.clone();
     let encoding = call.header(ENCODING).to_owned();
     let destination = Destination { input: "opentelemetry", db, rp };
-    let reader = otlp_reader(&call);
-    let parse = |body: &[u8], lines: &mut Lines<'_>| reader.protobuf(body, lines);
-    match ingest(&mut call, destination, |body| packed(body, &encoding), parse).await {
-        Ok((written, ())) => reply(&framed(&otlp::protobuf_response(&written)), &Status::new(Code::Ok, "")),
+    let is_json = false;
+    match ingest_otlp(&mut call, destination, |body| packed(body, &encoding), is_json).await {
+        Ok(written) => reply(&framed(&otlp::protobuf_response(&written)), &Status::new(Code::Ok, "")),
         Err(refused) => reply(&[], &Status::new(code(refused.status), refused.error_text())),
     }
 }
