@@ -51,6 +51,10 @@ schemas! {
         /// The `groupNextToken` of the previous response
         #[schemars(rename = "group_next_token")]
         group_next_token: String,
+        /// An expression in PromQL
+        query: String,
+        /// The time of the result, in seconds since 1970 or in RFC 3339 format
+        time: String,
         /// Objects to leave out at the beginning
         offset: u32,
         /// Ready only with quorum

@@ -74,7 +74,9 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     };
 
     let path = parts.uri.path();
-    let is_silent = permissions::resource(path) == permissions::WRITE || pages::is_typing(path);
+    let is_silent = permissions::resource(path) == permissions::WRITE
+        || permissions::is_posted_query(&parts.method, path)
+        || pages::is_typing(path);
     let audited = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
     let client = client.address();
     let session = parts.extensions.get::<Session>().cloned();

@@ -223,6 +223,8 @@ fn api_routes() -> Vec<Route> {
         api(Method::POST, "/-/reload", alertmanager::reload, "Reload the load directory, as Alertmanager reloads its file").gives::<Loaded>().status::<Object>(500),
         api(Method::GET, "/api/v1/rules", prometheus::rules, "List the rule groups as Prometheus does").query("type rule_name[] rule_group[] file[] match[] exclude_alerts group_limit group_next_token").gives::<Object>().errors::<Object>(),
         api(Method::GET, "/api/v1/alerts", prometheus::alerts, "List the alerts of the rule groups as Prometheus does").gives::<Object>().errors::<Object>(),
+        api(Method::GET, "/api/v1/query", prometheus::query, "Compute arithmetic on numbers, for Grafana's test of a data source").query("query time").gives::<Object>().errors::<Object>(),
+        api(Method::POST, "/api/v1/query", prometheus::query, "Compute arithmetic on numbers, for Grafana's test of a data source").query("query time").gives::<Object>().errors::<Object>(),
         api(Method::GET, "/api/v1/status/buildinfo", prometheus::build_info, "Show the version as Prometheus does").gives::<Object>(),
         api(Method::GET, "/api/v2/status", alertmanager::status, "Show the status as Alertmanager does").gives::<Object>().errors::<String>(),
         api(Method::GET, "/api/v2/receivers", alertmanager::receivers, "List the topics as Alertmanager's receivers").gives::<Vec<Object>>().errors::<String>(),

@@ -20,6 +20,7 @@ mod load_dir;
 mod logs;
 #[cfg(feature = "profiler")]
 mod pprof;
+mod prometheus;
 mod recordings;
 mod responses;
 mod routed;

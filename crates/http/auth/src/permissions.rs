@@ -46,6 +46,11 @@ pub fn resource(path: &str) -> &str {
     if WRITES.contains(&path) { WRITE } else { path.strip_prefix(BASE).unwrap_or(path) }
 }
 
+/// Whether a request only reads although its method is POST, which clients of Prometheus use for queries.
+pub fn is_posted_query(method: &Method, path: &str) -> bool {
+    method == Method::POST && path == "/api/v1/query"
+}
+
 /// The privilege that a method needs; `None` if it needs none.
 fn privilege(method: &Method) -> Option<&'static str> {
     match method.as_str() {
@@ -81,6 +86,7 @@ pub fn check(user: &User, method: &Method, path: &str) -> Result<(), String> {
         return Ok(());
     }
 
+    let method = if is_posted_query(method, path) { &Method::GET } else { method };
     let Some(privilege) = privilege(method) else { return Ok(()) };
     let resource = resource(path);
     let has = |permission| user.permissions.contains(&permission);
@@ -130,6 +136,7 @@ mod tests {
             ("POST", "/kapacitor/v1/alerts/topics/silences/handlers", vec![Api]),
             ("POST", "/api/v2/alerts", vec![Api, WriteAlerts]),
             ("GET", "/api/v2/alerts", vec![Api, ReadApi, OnCall]),
+            ("POST", "/api/v1/query", vec![Api, ReadApi, OnCall]),
             ("GET", "/kapacitor/v1/ping", every.to_vec()),
             ("POST", "/kapacitor/v1/write", vec![WritePoints]),
             ("POST", "/write", vec![WritePoints]),

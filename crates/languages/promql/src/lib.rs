@@ -121,6 +121,11 @@ fn comparison_of(expr: &Expr) -> Option<Comparison> {
     }
 }
 
+/// The value of an expression that is only arithmetic on numbers, and so needs no store.
+pub fn constant_value(expr: &str) -> Option<f64> {
+    constant(&parse(expr)?.ok()?)
+}
+
 /// The value of a number, or of arithmetic on numbers such as `14.4 * 0.01`.
 fn constant(expr: &Expr) -> Option<f64> {
     match expr {

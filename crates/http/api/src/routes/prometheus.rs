@@ -17,6 +17,12 @@ use serde_json::{Map, Value, json};
 /// Go's zero time, for what has not been evaluated.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
+/// The longest body of a query.
+const FORM_BYTES_MAX: usize = 64 << 10;
+
+const NO_METRICS: &str =
+    "Farad stores no metrics, and computes only arithmetic on numbers: send this query to the store";
+
 /// The parameters of a request for rules. An empty list selects all.
 struct Selection {
     /// True for alerting rules, and false for recording rules.
@@ -139,6 +145,32 @@ pub async fn alerts(call: Call) -> Reply {
 /// GET /api/v1/status/buildinfo: without `features`, Grafana shows the rules as read-only.
 pub async fn build_info(_call: Call) -> Reply {
     success(json!({"application": "Farad", "version": env!("CARGO_PKG_VERSION")}))
+}
+
+/// GET, POST /api/v1/query: computes arithmetic on numbers, with which Grafana tests a data source. No query goes to a store:
+/// with its credentials, every reader of the API could read all metrics.
+pub async fn query(mut call: Call) -> Result<Reply, Reply> {
+    let form = call.read_body(FORM_BYTES_MAX).await?;
+    let parameters = format!("{}&{}", String::from_utf8_lossy(&form), call.query());
+    let parameter = |key| query::get(&parameters, key).unwrap_or_default();
+    let refuse = |why| error(StatusCode::BAD_REQUEST, "bad_data", why);
+
+    let time = query_time(&parameter("time")).ok_or_else(|| refuse("invalid parameter \"time\""))?;
+    let expr = parameter("query");
+    let value = call.server.cpu.acquire().await.run(|| promql::constant_value(&expr));
+    let value = value.ok_or_else(|| refuse(NO_METRICS))?;
+
+    let text = if value.is_finite() { value.to_string() } else { scientific(value) };
+    Ok(success(json!({"resultType": "scalar", "result": [time, text]})))
+}
+
+/// The seconds since 1970 of a number or a time in RFC 3339 format. An empty text means now.
+fn query_time(text: &str) -> Option<f64> {
+    if text.is_empty() {
+        return Some((engine::clock::wall() / 1_000_000) as f64 / 1e3);
+    }
+    let written = || Some(text.parse::<jiff::Timestamp>().ok()?.as_millisecond() as f64 / 1e3);
+    text.parse().ok().filter(|seconds: &f64| seconds.is_finite()).or_else(written)
 }
 
 fn success(data: Value) -> Reply {
