@@ -179,6 +179,16 @@ mod tests {
     }
 
     #[test]
+    fn keys_without_effect_are_not_stored() {
+        let plain = "groups:\n- name: g\n  rules:\n  - record: r\n    expr: up\n";
+        let more = "    metadata: {help: Targets that are up., type: gauge}\n  type: prometheus\n  debug: true\n  \
+                    concurrency: 2\n  eval_alignment: false\n  params: {}\n  headers: []\n  notifier_headers:\n";
+        let script = |text: &str| read(text).unwrap().into_tasks("f")[0].script();
+        assert_eq!(script(&format!("{plain}{more}")), script(plain));
+        assert!(script(plain).contains(r#""group":{"name":"g","rules":[{"record":"r","expr":"up"}]}"#));
+    }
+
+    #[test]
     fn settings_survive_in_comments() {
         let file = RuleFile { store: "thanos".to_owned(), shadow: true, ..read(RULE).unwrap() };
         assert_eq!(read(&format!("{}{RULE}", header(&file))), Ok(file));
@@ -190,6 +200,13 @@ mod tests {
             ("    for: 5 minutes\n", 6, "is not a duration"),
             ("    lables: {}\n", 6, "lables"),
             ("  source_tenants: [a]\n", 6, "source_tenants"),
+            ("  type: graphite\n", 6, "type must be prometheus"),
+            ("  eval_alignment: true\n", 6, "eval_alignment must be false"),
+            ("  eval_offset: 5m\n", 6, "eval_offset is not supported"),
+            ("  params: {nocache: ['1']}\n", 6, "params is not supported"),
+            ("  headers: ['A: b']\n", 6, "headers is not supported"),
+            ("  notifier_headers: ['A: b']\n", 6, "notifier_headers is not supported"),
+            ("  tenant: '1:2'\n", 6, "tenant is not supported"),
             ("    annotations: {summary: '{{ $labels.host'}\n", 4, "annotation summary"),
             ("  - record: r\n", 6, "expr is missing"),
             ("  - {record: r, expr: up, for: 1m}\n", 6, "a recording rule cannot have"),

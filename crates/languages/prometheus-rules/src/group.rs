@@ -1,4 +1,8 @@
 //! Groups and rules, with the keys of Prometheus' files. Tasks store them in this form, so it is a format.
+//!
+//! Keys of the type `()` have no effect. They are read but never stored, so a member of an earlier release can run the group.
+
+mod vmalert;
 
 use crate::duration::Duration;
 use crate::templates;
@@ -43,9 +47,26 @@ pub struct Group<R = Rule> {
     pub labels: BTreeMap<String, String>,
     #[serde(default, deserialize_with = "or_default")]
     pub rules: Vec<R>,
-    /// vmalert's key, which does not change results.
+
+    // The remaining keys are vmalert's.
     #[serde(default, skip_serializing, deserialize_with = "ignore")]
-    pub concurrency: (),
+    concurrency: (),
+    #[serde(default, skip_serializing, deserialize_with = "ignore")]
+    debug: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::query_language")]
+    r#type: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::eval_alignment")]
+    eval_alignment: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::eval_offset")]
+    eval_offset: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::params")]
+    params: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::headers")]
+    headers: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::notifier_headers")]
+    notifier_headers: (),
+    #[serde(default, skip_serializing, deserialize_with = "vmalert::tenant")]
+    tenant: (),
 }
 
 /// What Thanos' ruler does with a result for which some data was unavailable.
@@ -76,6 +97,9 @@ pub struct Rule {
     pub labels: BTreeMap<String, String>,
     #[serde(deserialize_with = "strings", skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
+    /// The help text, type and unit of a recorded metric. Farad writes only its samples.
+    #[serde(skip_serializing, deserialize_with = "ignore")]
+    metadata: (),
     /// vmalert's keys, which do not change results.
     #[serde(skip_serializing, deserialize_with = "ignore")]
     debug: (),
@@ -147,6 +171,14 @@ impl<R> Group<R> {
             labels: self.labels,
             rules: self.rules.into_iter().map(convert).collect(),
             concurrency: (),
+            debug: (),
+            r#type: (),
+            eval_alignment: (),
+            eval_offset: (),
+            params: (),
+            headers: (),
+            notifier_headers: (),
+            tenant: (),
         }
     }
 }

@@ -7,6 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const NAME_LABEL: &str = "__name__";
 
+/// The labels that describe a metric, and that an alert therefore lacks. A store with Prometheus' feature
+/// `type-and-unit-labels` has the last two.
+const METRIC_LABELS: [&str; 3] = [NAME_LABEL, "__type__", "__unit__"];
+
 /// The most alerts of one rule, pending or firing.
 pub const ALERTS_MAX: usize = 10_000;
 
@@ -69,7 +73,7 @@ pub fn alerts(
     let mut bytes = 0;
     for sample in samples {
         let mut own = labels.expand(sample, context);
-        own.insert(NAME_LABEL, String::new());
+        own.extend(METRIC_LABELS.map(|name| (name, String::new())));
         own.insert("alertname", rule.alert.clone());
 
         let instance = Instance {
@@ -166,6 +170,19 @@ mod tests {
             alert_labels(&group, &["a"]).unwrap(),
             [r#"{alertname="A", host="A", team="rule", tier="up"}"#]
         );
+    }
+
+    #[test]
+    fn an_alert_lacks_the_type_and_the_unit_of_its_metric() {
+        let rule =
+            json!({"alert": "A", "expr": "m", "labels": {"of": "{{ $labels.__type__ }}", "__unit__": "s"}});
+        let group = group(json!({}), rule);
+        let labels =
+            TagSet::new([(NAME_LABEL, "m"), ("__type__", "gauge"), ("__unit__", "bytes"), ("job", "j")]);
+        let sample = Sample { labels, value: 1.0, is_histogram: false };
+
+        let instances = alerts(&group, &group.rules[0], &[sample], &Context::default()).unwrap();
+        assert_eq!(selector(&instances[0].labels), r#"{alertname="A", job="j", of="gauge"}"#);
     }
 
     #[test]

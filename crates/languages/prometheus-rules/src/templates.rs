@@ -4,6 +4,7 @@ mod functions;
 mod humanize;
 #[cfg(test)]
 mod tests;
+pub mod title;
 
 pub use functions::{Tab, WRONG_ARGUMENTS, call_shared, link, text};
 

@@ -1,5 +1,6 @@
 //! The functions of Prometheus' templates.
 
+use super::title::{Rest, title};
 use super::{RuleData, humanize};
 use std::net::IpAddr;
 use template::{Collections, Content, Extension, MarkedText, Value};
@@ -92,7 +93,7 @@ impl Extension for RuleData<'_> {
             ("parseDuration", [value]) => Value::Float(parse_seconds(text(value)?)?),
             ("now", []) => Value::Float((context.time / 1_000_000) as f64 / 1e3),
 
-            ("title", [value]) => string(title(text(value)?)),
+            ("title", [value]) => string(title(text(value)?, Rest::Kept)),
             ("stripPort", [value]) => string(split_port(text(value)?).0.to_owned()),
             ("stripDomain", [value]) => string(strip_domain(text(value)?)),
             ("urlQueryEscape", [value]) => string(gofmt::url::query_escape(text(value)?)),
@@ -167,21 +168,6 @@ fn parse_seconds(text: &str) -> Result<f64, String> {
     Ok(sign * nanos as f64 / 1e9)
 }
 
-/// Capitalizes each word, and keeps its other letters.
-fn title(text: &str) -> String {
-    let mut titled = String::with_capacity(text.len());
-    let mut is_in_word = false;
-    for char in text.chars() {
-        if is_in_word {
-            titled.push(char);
-        } else {
-            titled.extend(char.to_uppercase());
-        }
-        is_in_word = char.is_alphanumeric() || char == '_';
-    }
-    titled
-}
-
 /// Splits `host:port` or `[address]:port`. Anything else is all host.
 fn split_port(address: &str) -> (&str, Option<&str>) {
     let Some((host, port)) = address.rsplit_once(':') else { return (address, None) };
@@ -194,7 +180,8 @@ fn split_port(address: &str) -> (&str, Option<&str>) {
 
 fn strip_domain(address: &str) -> String {
     let (host, port) = split_port(address);
-    if host.parse::<IpAddr>().is_ok() {
+    let without_zone = host.split_once('%').map_or(host, |(ip, _)| ip);
+    if without_zone.parse::<IpAddr>().is_ok() {
         return address.to_owned();
     }
 

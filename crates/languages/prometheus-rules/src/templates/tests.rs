@@ -44,6 +44,8 @@ fn functions_give_the_results_of_prometheus() {
         ),
         ("{{ stripDomain $labels.host }} {{ stripDomain \"10.0.0.1:80\" }}", "db1:9100 10.0.0.1:80"),
         ("{{ title \"slow IO\" }} {{ reReplaceAll \"([a-z]+).*\" \"$1\" $labels.host }}", "Slow IO db"),
+        ("{{ title \"db1.example.com isn't up\" }}", "Db1.example.com Isn't Up"),
+        ("{{ stripDomain \"[fe80::1%eth0.7]:80\" }}", "[fe80::1%eth0.7]:80"),
         ("{{ graphLink \"a > 1\" }} {{ pathPrefix }}", "/graph?g0.expr=a+%3E+1&g0.tab=0 /prefix"),
         ("{{ with args 1 \"b\" }}{{ .arg1 }}{{ end }} {{ urlQueryEscape \"a&b\" }}", "b a%26b"),
     ] {
