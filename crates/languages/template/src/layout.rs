@@ -1,5 +1,7 @@
 //! `Time.Format`: Go's reference-time layouts ("Mon Jan 2 15:04:05 MST 2006").
 
+pub(crate) mod parse;
+
 use std::fmt::Write as _;
 
 use crate::time::{Civil, Time};
@@ -96,9 +98,7 @@ pub(crate) fn format(out: &mut String, time: Time, layout: &str) {
     let civil = time.civil();
     let mut rest = layout;
     while let Some(first) = rest.chars().next() {
-        // "_2006" is a literal underscore before a year, not a space-padded day.
-        let part = if rest.starts_with("_2006") { None } else { part_at(rest) };
-        match part {
+        match part_at(rest) {
             Some((part, len)) => {
                 put(out, time, &civil, part);
                 rest = &rest[len..];
@@ -114,6 +114,10 @@ pub(crate) fn format(out: &mut String, time: Time, layout: &str) {
 fn part_at(rest: &str) -> Option<(Part, usize)> {
     // Most characters do not begin an element.
     if !rest.starts_with(|c: char| "JM0123456_.,PpZ-".contains(c)) {
+        return None;
+    }
+    // "_2006" is a literal underscore before a year, not a space-padded day.
+    if rest.starts_with("_2006") {
         return None;
     }
     if let Some(found) = fraction_at(rest) {

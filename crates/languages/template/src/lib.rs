@@ -57,6 +57,7 @@ mod value;
 
 pub use collections::Collections;
 pub use error::Error;
+pub use format::print;
 pub use jiff::tz::TimeZone;
 pub use library::{Extension, Library};
 pub use marked::{MarkedText, Origin};

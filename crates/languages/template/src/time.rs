@@ -54,10 +54,7 @@ impl Time {
     pub fn in_zone(self, zone: Option<&TimeZone>) -> Time {
         let local = zone.zip(Timestamp::from_second(self.seconds).ok()).map(|(zone, moment)| {
             let info = zone.to_offset_info(moment);
-            let mut abbreviation = [0; 6];
-            for (slot, byte) in abbreviation.iter_mut().zip(info.abbreviation().bytes()) {
-                *slot = byte;
-            }
+            let abbreviation = padded(info.abbreviation());
             Local { offset: info.offset().seconds(), is_dst: info.dst().is_dst(), abbreviation }
         });
         Time { local, ..self }
@@ -79,6 +76,21 @@ impl Time {
         let mut out = String::new();
         crate::layout::format(&mut out, self, layout);
         out
+    }
+
+    /// Go's `time.ParseInLocation` for UTC. `None` if the text does not match the layout, or is no valid date.
+    pub fn parse(layout: &str, text: &str) -> Option<Time> {
+        crate::layout::parse::parse(layout, text)
+    }
+
+    pub(crate) fn from_unix(seconds: i64, nanos: u32) -> Time {
+        Time { seconds, nanos, local: None }
+    }
+
+    /// The same moment at the same offset, in a zone of this name.
+    pub(crate) fn with_abbreviation(self, name: &str) -> Time {
+        let local = Local { offset: self.offset() as i32, is_dst: false, abbreviation: padded(name) };
+        Time { local: Some(local), ..self }
     }
 
     pub(crate) fn is_local(self) -> bool {
@@ -125,7 +137,7 @@ impl Time {
 
     /// The time since the Unix epoch in units of 1/`per_second` seconds. It wraps where Go's
     /// arithmetic wraps.
-    pub(crate) fn unix_in(self, per_second: i64) -> i64 {
+    pub fn unix_in(self, per_second: i64) -> i64 {
         let part = i64::from(self.nanos) / (1_000_000_000 / per_second);
         self.seconds.wrapping_mul(per_second).wrapping_add(part)
     }
@@ -165,7 +177,8 @@ impl Time {
         (i128::from(self.seconds) + i128::from(ZERO_TO_UNIX)) * 1_000_000_000 + i128::from(self.nanos)
     }
 
-    pub(crate) fn add(self, nanos: i64) -> Time {
+    #[allow(clippy::should_implement_trait, reason = "it wraps, as in Go")]
+    pub fn add(self, nanos: i64) -> Time {
         let sum = i64::from(self.nanos) + nanos % 1_000_000_000;
         let seconds = self.seconds.wrapping_add(nanos / 1_000_000_000);
         let seconds = seconds.wrapping_add(sum.div_euclid(1_000_000_000));
@@ -261,6 +274,14 @@ impl Civil {
         put_digits(&mut text[20..29], self.nanos);
         text[..29].iter().rposition(|byte| *byte != b'0').map_or(29, |last| last + 1)
     }
+}
+
+fn padded(name: &str) -> [u8; 6] {
+    let mut abbreviation = [0; 6];
+    for (slot, byte) in abbreviation.iter_mut().zip(name.bytes()) {
+        *slot = byte;
+    }
+    abbreviation
 }
 
 fn put_digits(slots: &mut [u8], mut value: u32) {

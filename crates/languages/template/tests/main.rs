@@ -6,3 +6,4 @@ mod go;
 mod limits;
 mod marked;
 mod numbers;
+mod times;

@@ -10,7 +10,7 @@ pub(crate) use printer::Printer;
 use crate::value::{NamedInt, Value};
 
 /// `fmt.Sprint`: adds spaces between operands when neither is a string.
-pub(crate) fn print(args: &[Value<'_>]) -> String {
+pub fn print(args: &[Value<'_>]) -> String {
     if let [Value::Str(text) | Value::Safe(_, text)] = args {
         return text.to_string();
     }
