@@ -118,8 +118,9 @@ type Groups = BTreeMap<String, Vec<Value>>;
 fn groups(receiver: &Server, port: u16) -> Groups {
     let mut groups = Groups::new();
     for mut body in bodies(receiver, "/hook") {
-        // Debian's Alertmanager may be too old to send it.
-        body.as_object_mut().expect("an object").shift_remove("notification_reason");
+        // Debian's Alertmanager may be too old to send these.
+        let is_recent = |key: &str| ["notification_reason", "routeLabels"].contains(&key);
+        body.as_object_mut().expect("an object").retain(|key, _| !is_recent(key));
         if body["externalURL"].take().as_str().is_some_and(|url| url.ends_with(&format!(":{port}"))) {
             groups.entry(body["groupKey"].to_string()).or_default().push(body);
         }

@@ -103,6 +103,11 @@ fn effective(spec: &HandlerSpec, config: &Config) -> Hosts {
     if has_endpoint || own.is_empty() { configured } else { own }
 }
 
+/// The address with which a handler replaces that of its section.
+pub(crate) fn own_address(spec: &HandlerSpec) -> Option<&str> {
+    addresses(spec).find(|address| !address.is_empty())
+}
+
 fn own(spec: &HandlerSpec) -> Hosts {
     addresses(spec).collect()
 }

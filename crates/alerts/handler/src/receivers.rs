@@ -48,8 +48,9 @@ use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry,
 use alert_types::{Delivery, HandlerSpec};
 use group::{Group, IntegrationContext};
 use model::Level;
-use routing::{Findings, Integration, Problems, Routes, Section};
+use routing::{Findings, Integration, Problem, Problems, Routes, Section};
 use settings::Settings;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Reads the settings of an integration, without side effects. A key that it does not read is reported as unsupported.
@@ -137,6 +138,8 @@ pub fn check(routes: &Routes, findings: Findings) -> Findings {
         compile(routes, integration, Some(&sample), &problems);
     }
 
+    problems.borrow_mut().warnings.extend(failing_labels(routes, &sample));
+
     if let Some(Err(why)) = routes.external_url.as_deref().map(config::check_external_url) {
         let file = Section::new(&routes.document, Vec::new(), &problems);
         file.accept_all();
@@ -147,6 +150,17 @@ pub fn check(routes: &Routes, findings: Findings) -> Findings {
     let mut findings = problems.into_inner();
     findings.warnings.extend(routing::secrets::placeholders(&routes.document));
     findings
+}
+
+/// The labels of routes that fail for the sample. Each is listed once, however many routes inherit it.
+fn failing_labels(routes: &Routes, sample: &Group<'_>) -> Vec<Problem> {
+    let mut failures = BTreeMap::new();
+    for route in routes.root.all() {
+        for failure in route.labels.render(&sample.notification, sample.external_url()).failures {
+            failures.entry(failure.path.clone()).or_insert(failure);
+        }
+    }
+    failures.into_values().collect()
 }
 
 fn compile(

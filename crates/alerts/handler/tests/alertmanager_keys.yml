@@ -1,4 +1,4 @@
-# Every key of Alertmanager 0.33's configuration, by its place. Each is tried alone, beside `required`, where `X_file` replaces `X`.
+# Every key of Alertmanager 0.35's configuration, by its place. Each is tried alone, beside `required`, where `X_file` replaces `X`.
 # A key in `keys` must be accepted without a word, and one in `ignored` with a warning. URL, FILE and PEM stand for valid values.
 places:
 - place: ''
@@ -18,7 +18,7 @@ places:
 - place: route.routes.0
   keys: {
     receiver: r, group_by: [a], match: {a: b}, match_re: {a: b}, matchers: [a=b], mute_time_intervals: [], active_time_intervals: [],
-    continue: true, routes: [], group_wait: 1s, group_interval: 1s, repeat_interval: 1h }
+    continue: true, routes: [], group_wait: 1s, group_interval: 1s, repeat_interval: 1h, labels: {a: b} }
 - place: inhibit_rules.0
   keys: {
     name: a, source_match: {a: b}, source_match_re: {a: b}, source_matchers: [a=b], target_match: {a: b}, target_match_re: {a: b},
@@ -27,7 +27,7 @@ places:
   required: {name: a}
   keys:
     time_intervals:
-      - {times: [{start_time: '09:00', end_time: '17:00'}], weekdays: [monday], days_of_month: ['1'], months: [may], years: ['2030'], location: UTC}
+      - {times: [{start_time: '09:00', end_time: '17:00'}], weekdays: ['friday:monday'], days_of_month: ['1'], months: [may], years: ['2030'], location: UTC}
 - place: receivers.0
   ignored: {labels: {team: db}}
 - place: receivers.0.webhook_configs.0
@@ -72,7 +72,7 @@ places:
     force_implicit_tls: true, threading: {enabled: true, thread_by_date: daily} }
 - place: receivers.0.incidentio_configs.0
   required: {url: URL}
-  keys: {http_config: {}, url_file: FILE, alert_source_token: a, alert_source_token_file: FILE, max_alerts: 1, timeout: 1s}
+  keys: {http_config: {}, url_file: FILE, alert_source_token: a, alert_source_token_file: FILE, max_alerts: 1, timeout: 1s, metadata: {a: b}}
 - place: receivers.0.jira_configs.0
   required: {api_url: URL, project: A, issue_type: Bug, reopen_transition: a, reopen_duration: 1d}
   keys: {
@@ -95,7 +95,7 @@ places:
   required: {webhook_url: URL}
   keys: {http_config: {}, webhook_url_file: FILE, title: a, text: a}
 - place: receivers.0.opsgenie_configs.0
-  required: {api_key: a}
+  required: {api_key: a, api_url: URL}
   keys: {
     http_config: {}, api_key_file: FILE, api_url: URL, message: a, description: a, source: a, details: {a: b}, entity: a,
     responders: [{id: a, type: team}, {name: a, type: schedule}, {username: a, type: user}], actions: a, tags: a, note: a, priority: P1,
@@ -120,7 +120,7 @@ places:
   keys: {
     http_config: {}, api_url: URL, token_id_file: FILE, token_file: FILE, channel: a, color: a, title: a, title_link: a, text: a,
     fields: [{title: a, value: a, short: true}], short_fields: true, emoji: a, icon_url: a, image_url: a, thumb_url: a,
-    actions: [{type: button, text: a, url: a, msg: a}] }
+    message_text: a, actions: [{type: button, text: a, url: a, msg: a}] }
   ignored: {link_names: true}
 - place: receivers.0.slack_configs.0
   required: {api_url: 'https://slack.example/api/chat.postMessage'}
@@ -128,7 +128,7 @@ places:
     http_config: {}, api_url_file: FILE, channel: a, username: a, color: a, title: a,
     title_link: a, pretext: a, text: a, message_text: a, fields: [{title: a, value: a, short: true}], short_fields: true, footer: a,
     fallback: a, callback_id: a, icon_emoji: a, icon_url: a, image_url: a, thumb_url: a, link_names: true, mrkdwn_in: [text],
-    update_message: true, timeout: 1s,
+    update_message: true, post_updates_to_thread: true, timeout: 1s,
     actions: [
       {type: button, text: a, url: a},
       {type: button, text: a, style: a, name: a, value: a, confirm: {text: a, title: a, ok_text: a, dismiss_text: a}}] }
@@ -145,11 +145,15 @@ places:
   ignored: {use_aws_http_client: true, timeout: 1s, http_config: {bearer_token: a}, sigv4: {external_id: a}}
 - place: receivers.0.sns_configs.0
   keys: {phone_number: '+1', target_arn: a}
+- place: receivers.0.sns_configs.0.sigv4
+  above: {topic_arn: a}
+  required: {role_arn: a}
+  ignored: {session_name: a, tags: {a: b}, service_name: a}
 - place: receivers.0.telegram_configs.0
   required: {bot_token: a, chat_id: 1}
   keys: {
     http_config: {}, api_url: URL, bot_token_file: FILE, chat_id_file: NUMBER_FILE, message_thread_id: 1, message: a,
-    disable_notifications: true, parse_mode: MarkdownV2 }
+    disable_notifications: true, parse_mode: MarkdownV2, timeout: 1s }
 - place: receivers.0.victorops_configs.0
   required: {api_key: a, routing_key: a}
   keys: {

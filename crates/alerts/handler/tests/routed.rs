@@ -335,3 +335,100 @@ async fn a_webhooks_fallback_has_the_most_severe_alert_and_every_recovery() {
     assert!(sent.iter().all(|alert| full.iter().any(|real| real["fingerprint"] == alert["fingerprint"])));
     assert_eq!(requests[2].json()["truncatedAlerts"], 3);
 }
+
+/// The request of an integration in a file that begins with `top`, for an alert whose host is `<a>`.
+async fn request_in_file(top: &str, integration: &str) -> Request {
+    let receiver = accepting();
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    let with_url = |text: &str| text.replace("URL", &format!("http://{}", receiver.address));
+    let delivery = routed(&rig, &with_url(integration), &["<a>"]);
+
+    let file = with_url(&format!("{top}\nreceivers:\n  - name: ops\n    {integration}\n"));
+    rig.deliverer.set_routes(Some(&Arc::new(handler::receivers::parse(&file).expect("a valid tree"))));
+    assert!(rig.deliverer.submit(delivery));
+    rig.delivered(1).await;
+    receiver.requests(1).await.remove(0)
+}
+
+#[tokio::test]
+async fn route_labels_reach_payloads_and_templates_and_only_their_values_are_escaped() {
+    let route = "route: {receiver: ops, labels: {who: '<!here> {{ .CommonLabels.host }}'}}";
+    let webhook = request_in_file(route, "webhook_configs: [{url: URL}]").await;
+    assert_eq!(webhook.json()["routeLabels"], json!({ "who": "<!here> <a>" }));
+
+    for template in ["{{ routeLabels `who` }}", "{{ .RouteLabels.who }}"] {
+        let slack =
+            request_in_file(route, &format!("slack_configs: [{{api_url: URL, text: '{template}'}}]")).await;
+        assert_eq!(slack.json()["attachments"][0]["text"], "<!here> &lt;a&gt;", "{template}");
+    }
+}
+
+#[tokio::test]
+async fn teams_keeps_the_global_proxy_beside_its_own_http_config() {
+    let top = "global: {http_config: {proxy_url: URL}}\nroute: {receiver: ops}";
+    let teams = "msteamsv2_configs: [{webhook_url: URL/hook, http_config: {follow_redirects: false}}]";
+    let request = request_in_file(top, teams).await;
+    assert!(request.target().starts_with("http://"), "{}", request.target());
+}
+
+#[tokio::test]
+async fn rocketchat_gets_its_message_text_and_incidentio_its_metadata() {
+    let rocketchat =
+        "rocketchat_configs: [{api_url: URL, token: t, token_id: i, message_text: '{{ .Status }}'}]";
+    assert_eq!(body(rocketchat, |_| ()).await["text"], "firing");
+
+    let incidentio =
+        "incidentio_configs: [{url: URL, metadata: {host: '{{ .CommonLabels.host }}', tier: 1}}]";
+    assert_eq!(body(incidentio, |_| ()).await["metadata"], json!({ "host": "a", "tier": "1" }));
+}
+
+#[tokio::test]
+async fn only_visible_text_counts_toward_telegrams_limit() {
+    let link = format!(r#"<a href="https://example.com/{}">graph</a>"#, "x".repeat(5000));
+    for (message, is_whole) in [(link, true), (format!("<b>{}</b>", "x".repeat(5000)), false)] {
+        let telegram =
+            format!("telegram_configs: [{{api_url: URL, bot_token: a, chat_id: 1, message: '{message}'}}]");
+        assert_eq!(body(&telegram, |_| ()).await["text"] == message, is_whole);
+    }
+}
+
+#[tokio::test]
+async fn later_notifications_edit_slacks_first_message_or_reply_to_it() {
+    const NEW: &str = "/chat.postMessage ops  ";
+    const EDIT: &str = "/chat.update C1 first ";
+    const REPLY: &str = "/chat.postMessage C1  first";
+
+    for (keys, follow_up) in [
+        ("update_message: true", &[EDIT][..]),
+        ("post_updates_to_thread: true", &[REPLY]),
+        ("update_message: true, post_updates_to_thread: true", &[EDIT, REPLY]),
+    ] {
+        let slack = Receiver::with(|request| {
+            let ts = if request.json()["thread_ts"].is_null() { "first" } else { "reply" };
+            Response::new(200, &[], json!({ "ok": true, "channel": "C1", "ts": ts }).to_string())
+        });
+        let mut rig = Rig::with(fast(), services(config(slack.address)));
+        let url = format!("http://{}/chat.postMessage", slack.address);
+        let integration =
+            format!("slack_configs: [{{api_url: '{url}', channel: ops, send_resolved: true, {keys}}}]");
+        let first = routed(&rig, &integration, &["a"]);
+
+        for occasion in [Occasion::First, Occasion::Reminder, Occasion::AllResolved, Occasion::First] {
+            let mut delivery = first.clone();
+            let group = Arc::make_mut(delivery.group.as_mut().expect("a group"));
+            group.occasion = occasion;
+            group.alerts[0].1.ends = (occasion == Occasion::AllResolved).then_some(1);
+            assert!(rig.deliverer.submit(delivery));
+            rig.delivered(1).await;
+        }
+
+        let expected = [&[NEW], follow_up, follow_up, &[NEW]].concat();
+        let describe = |request: &Request| {
+            let body = request.json();
+            let [channel, ts, thread] =
+                ["channel", "ts", "thread_ts"].map(|key| body[key].as_str().unwrap_or_default());
+            format!("{} {channel} {ts} {thread}", request.target())
+        };
+        assert_eq!(slack.requests(expected.len()).await.iter().map(describe).collect::<Vec<_>>(), expected);
+    }
+}

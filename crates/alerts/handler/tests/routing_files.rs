@@ -74,7 +74,7 @@ fn a_key_that_another_makes_ineffective_gets_one_warning() {
         ("jira", "api_url: URL, project: A, issue_type: B, reopen_transition: a", "reopen_transition"),
         ("mattermost", "webhook_url: URL, title: a, attachments: [{text: a}]", "title"),
         ("mattermost", "webhook_url: URL, priority: {requested_ack: true}", "requested_ack"),
-        ("opsgenie", "api_key: a, http_config: {basic_auth: {username: a}}", "basic_auth"),
+        ("opsgenie", "api_key: a, api_url: URL, http_config: {basic_auth: {username: a}}", "basic_auth"),
         ("webhook", "url: URL, url_file: FILE", "0.url:"),
         ("webhook", "url: URL, payload: {a: b}, max_alerts: 1", "max_alerts"),
         ("webhook", "url: URL, http_config: {basic_auth: {password: a}}", "password"),
@@ -103,6 +103,7 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
         (r#"matchers: ["team='db'"]"#, "", "values take double quotes"),
         (r#"matchers: ['team~="db"']"#, "", "none of Alertmanager's operators"),
         ("", "email_configs: [{to: a@b, from: pager, smarthost: 'a:25'}]\n---", "is not an e-mail address"),
+        ("labels: {a: '{{ routeLabels `a` }}'}", "", "line 3: route.routes.0.labels.a: "),
         ("group_by: ['a, b']", "", "is taken as one label"),
         (
             "",
@@ -123,6 +124,21 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
             result.is_ok() && warnings.iter().any(|warning| warning.contains(expected)),
             "{text}{result:?} {warnings:?}"
         );
+    }
+}
+
+#[test]
+fn a_service_that_ends_gets_a_warning() {
+    for (integration, expected) in [
+        ("opsgenie_configs: [{api_key: a}]", "5 April 2027"),
+        ("opsgenie_configs: [{api_key: a, api_url: 'https://api.eu.opsgenie.com'}]", "5 April 2027"),
+        ("msteams_configs: [{webhook_url: 'https://a.webhook.office.com/s3cret'}]", "connectors"),
+        ("msteamsv2_configs: [{webhook_url: 'https://a.webhook.office.com/s3cret'}]", "connectors"),
+    ] {
+        let (result, warnings) =
+            read(&format!("route: {{receiver: r}}\nreceivers: [{{name: r, {integration}}}]"), Path::new(""));
+        assert_eq!((result.err(), warnings.len()), (None, 1), "{warnings:?}");
+        assert!(warnings[0].contains(expected) && !warnings[0].contains("s3cret"), "{warnings:?}");
     }
 }
 

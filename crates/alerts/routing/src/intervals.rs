@@ -29,6 +29,7 @@ type Ranges = Option<Vec<RangeInclusive<i32>>>;
 pub(crate) struct Interval {
     /// Minutes of the day.
     times: Ranges,
+    /// One that begins after its end, such as `friday:monday`, continues into the next week.
     weekdays: Ranges,
     /// Negative ones count from the end of the month.
     days: Ranges,
@@ -39,12 +40,9 @@ pub(crate) struct Interval {
 
 impl Interval {
     pub fn read(section: &Section<'_>) -> Interval {
-        let named =
-            |names: &[&str], text: &str| names.iter().position(|name| text.eq_ignore_ascii_case(name));
-        let weekday = |text: &str| named(&WEEKDAYS, text).map(|at| at as i32);
         let month = |text: &str| {
-            named(&MONTHS, text)
-                .map(|at| at as i32 + 1)
+            index_of(&MONTHS, text)
+                .map(|index| index + 1)
                 .or(text.parse().ok().filter(|n| (1..=12).contains(n)))
         };
 
@@ -62,8 +60,7 @@ impl Interval {
 
         Interval {
             times: section.value("times").map(|_| times.collect()),
-            weekdays: section
-                .list("weekdays", |text| range(text, weekday, "monday:friday; weeks begin on sunday")),
+            weekdays: section.list("weekdays", weekdays),
             days: section.list("days_of_month", |text| range(text, day, "1:5 or -3:-1")),
             months: section.list("months", |text| range(text, month, "may:august or 1:3")),
             years: section.list("years", |text| range(text, |year| year.parse().ok(), "2030:2032")),
@@ -84,10 +81,34 @@ impl Interval {
             .map(|days| days.iter().map(|range| day(range.start())..=day(range.end())).collect());
 
         has(&self.times, i32::from(local.hour()) * 60 + i32::from(local.minute()))
-            && has(&self.weekdays, local.weekday().to_sunday_zero_offset().into())
+            && self.has_weekday(local.weekday().to_sunday_zero_offset().into())
             && has(&days, local.day().into())
             && has(&self.months, local.month().into())
             && has(&self.years, local.year().into())
+    }
+
+    fn has_weekday(&self, day: i32) -> bool {
+        let has_day = |range: &RangeInclusive<i32>| {
+            let days_from_start = |day: i32| (day - range.start()).rem_euclid(7);
+            days_from_start(day) <= days_from_start(*range.end())
+        };
+        self.weekdays.as_ref().is_none_or(|ranges| ranges.iter().any(has_day))
+    }
+
+    pub fn continues_into_next_week(&self) -> bool {
+        self.weekdays.iter().flatten().any(|range| range.start() > range.end())
+    }
+}
+
+fn index_of(names: &[&str], text: &str) -> Option<i32> {
+    names.iter().position(|name| text.eq_ignore_ascii_case(name)).map(|index| index as i32)
+}
+
+fn weekdays(text: &str) -> Result<RangeInclusive<i32>, String> {
+    let (first, last) = text.split_once(':').unwrap_or((text, text));
+    match [first, last].map(|name| index_of(&WEEKDAYS, name.trim())) {
+        [Some(first), Some(last)] => Ok(first..=last),
+        _ => Err(format!("{text:?} is not a weekday or a range such as monday:friday")),
     }
 }
 

@@ -9,6 +9,7 @@ mod section;
 mod severities;
 pub mod templates;
 mod tree;
+mod version_6;
 
 pub use alert_types::notification::{Notification, RoutedAlert};
 pub use inhibition::Rule;

@@ -2,9 +2,10 @@
 
 use crate::inhibition::Rule;
 use crate::intervals::Interval;
+use crate::templates::RouteLabels;
 use crate::tree::{DefinedNames, Route};
 use crate::{Findings, Problems, Section, Severities, templates};
-use alert_types::notification::Urgency;
+use alert_types::notification::{Notification, Urgency};
 use model::{Name, TagSet, Time};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -39,7 +40,7 @@ pub struct Routes {
     /// How long a received alert without an end lasts, in nanoseconds.
     pub resolve_timeout: Option<i64>,
     pub inhibit_rules: Vec<Rule>,
-    intervals: BTreeMap<Name, Vec<Interval>>,
+    pub(crate) intervals: BTreeMap<Name, Vec<Interval>>,
 }
 
 /// One entry in a receiver's `slack_configs` or the like. The `handler` crate reads its settings.
@@ -80,9 +81,11 @@ impl Routes {
         let lists = ["time_intervals", "mute_time_intervals"].into_iter().flat_map(|key| file.sections(key));
         let intervals =
             named(lists, |entry| entry.sections("time_intervals").iter().map(Interval::read).collect());
+        let library = Arc::new(library(&file));
         let known = DefinedNames {
             has_receiver: &|name| receivers.contains_key(name),
             has_interval: &|name| intervals.contains_key(name),
+            library: &library,
         };
         let root = Route::read_root(&file.section("route"), &known);
 
@@ -99,24 +102,6 @@ impl Routes {
             file.ignore(key, "it does not affect notifications");
         }
 
-        let has_message_titles = file.parsed(Routes::TITLES_KEY, |text| match text {
-            "labels" => Ok(false),
-            "message" => Ok(true),
-            _ => Err("expected labels or message".to_owned()),
-        });
-
-        let mut library = templates::library();
-        if has_message_titles == Some(true) {
-            templates::add_message_titles(&mut library);
-        }
-        for template in file.sections("templates") {
-            if let Err(error) =
-                library.add(&template.required("file"), &template.text("text").unwrap_or_default())
-            {
-                template.report(&[], error);
-            }
-        }
-
         let global = file.section("global");
         let resolve_timeout = global.duration("resolve_timeout");
         global.accept_all();
@@ -126,7 +111,6 @@ impl Routes {
             sections.retain(|key, _| !IGNORED.contains(&key.as_str()));
         }
 
-        let library = Arc::new(library);
         let routes = Routes {
             document,
             root,
@@ -145,6 +129,20 @@ impl Routes {
     /// The receivers of an alert, once for each route in which it ends.
     pub fn receivers_of(&self, labels: &TagSet) -> Vec<&str> {
         self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
+    }
+
+    /// Whether any route has labels.
+    pub fn has_labels(&self) -> bool {
+        self.root.all().any(|route| !route.labels.is_empty())
+    }
+
+    /// The rendered labels of the route that a notification belongs to. If the tree has no such group, as for a test or after an
+    /// edit, they are those of the receiver's first route.
+    pub fn labels_of(&self, notification: &Notification, external_url: &str) -> RouteLabels {
+        let Notification { receiver, key, labels, .. } = notification;
+        let routes = || self.root.all().filter(|route| route.receiver == *receiver);
+        let route = routes().find(|route| route.has_group(labels, key)).or_else(|| routes().next());
+        route.map(|route| route.labels.render(notification, external_url)).unwrap_or_default()
     }
 
     /// Whether its notifications depend on a default urgency that the file leaves to the installation.
@@ -172,6 +170,28 @@ impl Routes {
     pub fn settings(&self, integration: &Integration) -> &Value {
         self.document.pointer(&format!("/{}", integration.path.join("/"))).unwrap_or(&Value::Null)
     }
+}
+
+/// The built-in templates, and those of the file.
+fn library(file: &Section<'_>) -> Library {
+    let has_message_titles = file.parsed(Routes::TITLES_KEY, |text| match text {
+        "labels" => Ok(false),
+        "message" => Ok(true),
+        _ => Err("expected labels or message".to_owned()),
+    });
+
+    let mut library = templates::library();
+    if has_message_titles == Some(true) {
+        templates::add_message_titles(&mut library);
+    }
+    for template in file.sections("templates") {
+        if let Err(error) =
+            library.add(&template.required("file"), &template.text("text").unwrap_or_default())
+        {
+            template.report(&[], error);
+        }
+    }
+    library
 }
 
 /// Reads sections that have a unique `name`.

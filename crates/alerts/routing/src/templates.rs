@@ -1,14 +1,20 @@
 //! Alertmanager's template data. `functions.rs` has its functions, and `default.tmpl` the definitions that files refer to.
 
 mod functions;
+mod route_labels;
+
+pub use route_labels::{LabelTemplates, RouteLabels};
 
 use crate::{Notification, RoutedAlert};
 use alert_types::notification::Urgency;
 use functions::Arenas;
 use model::{Level, TagSet, Time};
+use route_labels::Resolver;
 use std::cmp::Reverse;
 use std::sync::Arc;
-use template::{Element, Extension, JsonOutcome, Library, List, Map, Object, Slot, Value};
+use template::{
+    Element, Error, Extension, JsonOutcome, Library, List, Map, MarkedText, Object, Slot, Template, Value,
+};
 
 /// The built-in definitions.
 pub fn library() -> Library {
@@ -17,6 +23,11 @@ pub fn library() -> Library {
         .add("default.tmpl", include_str!("templates/default.tmpl"))
         .expect("the built-in templates are valid");
     library
+}
+
+/// A library without definitions, whose templates parse as they do in cluster version 5.
+pub(crate) fn functions_of_version_5() -> Library {
+    Library::new(&functions::NAMES[..functions::COUNT_IN_VERSION_5])
 }
 
 /// Adds the definitions of `default_titles: message`.
@@ -55,6 +66,8 @@ pub struct Data {
     group_labels: Labels,
     common_labels: Labels,
     common_annotations: Labels,
+    route_labels: Labels,
+    resolver: Resolver,
     external_url: String,
     page_url: String,
     now: Time,
@@ -87,6 +100,8 @@ impl Data {
             group_labels: Labels::new(&notification.labels),
             common_labels: Labels::new(&notification.common_labels()),
             common_annotations: Labels::new(&notification.common(|alert| &alert.annotations)),
+            route_labels: Labels(Vec::new()),
+            resolver: Resolver::default(),
             external_url: external_url.to_owned(),
             page_url: String::new(),
             now: notification.time,
@@ -97,6 +112,19 @@ impl Data {
     /// Sets `.PageURL`, to which the default templates link.
     pub fn with_page_url(self, page_url: String) -> Data {
         Data { page_url, ..self }
+    }
+
+    /// Sets `.RouteLabels`, and the results of `routeLabels`.
+    pub fn with_route_labels(self, labels: RouteLabels) -> Data {
+        Data { route_labels: Labels::of(labels.iter()), resolver: Resolver::new(labels), ..self }
+    }
+
+    /// Renders a text template. What the author wrote in a route's label stays distinct from the values in that label.
+    pub fn render(&self, template: &Template) -> Result<MarkedText, Error> {
+        let labels = self.route_labels.0.iter();
+        let known = labels
+            .filter_map(|Pair(name, text)| Some((text.as_str(), self.resolver.rendered(name)?.clone())));
+        template.render_marked_with(self, &known.collect::<Vec<_>>())
     }
 }
 
@@ -123,6 +151,7 @@ impl Object for Data {
             "GroupLabels" => Value::Map(&self.group_labels),
             "CommonLabels" => Value::Map(&self.common_labels),
             "CommonAnnotations" => Value::Map(&self.common_annotations),
+            "RouteLabels" => Value::Map(&self.route_labels),
             "ExternalURL" => Value::from(self.external_url.as_str()),
             "PageURL" => Value::from(self.page_url.as_str()),
             _ => return None,
@@ -142,6 +171,7 @@ impl Object for Data {
             keyed("GroupLabels", "groupLabels"),
             keyed("CommonLabels", "commonLabels"),
             keyed("CommonAnnotations", "commonAnnotations"),
+            keyed("RouteLabels", "routeLabels"),
             keyed("ExternalURL", "externalURL"),
         ];
 

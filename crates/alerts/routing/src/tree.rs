@@ -2,9 +2,12 @@
 
 use crate::Section;
 use crate::matchers::Matchers;
+use crate::templates::LabelTemplates;
 use model::{Name, TagSet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use template::Library;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -40,6 +43,8 @@ pub struct Route {
     pub timing: Timing,
     pub matchers: Matchers,
     pub continues: bool,
+    /// With the inherited ones.
+    pub labels: LabelTemplates,
     pub children: Vec<Route>,
     /// The children that need certain values of a label, by its name and value.
     indexed: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
@@ -50,6 +55,7 @@ pub struct Route {
 pub(crate) struct DefinedNames<'a> {
     pub has_receiver: &'a dyn Fn(&str) -> bool,
     pub has_interval: &'a dyn Fn(&str) -> bool,
+    pub library: &'a Arc<Library>,
 }
 
 impl Route {
@@ -69,6 +75,7 @@ impl Route {
             },
             matchers: Matchers::default(),
             continues: false,
+            labels: LabelTemplates::default(),
             children: Vec::new(),
             indexed: BTreeMap::new(),
             unindexed: Vec::new(),
@@ -126,6 +133,7 @@ impl Route {
             },
             matchers,
             continues: section.flag("continue").unwrap_or(false),
+            labels: parent.labels.extended(&section.section("labels"), known.library),
             children: Vec::new(),
             indexed: BTreeMap::new(),
             unindexed: Vec::new(),
@@ -231,10 +239,24 @@ impl Route {
         }
     }
 
+    /// This route and those below it, in the order of the file.
+    pub fn all(&self) -> impl Iterator<Item = &Route> {
+        let mut stack = vec![self];
+        std::iter::from_fn(move || {
+            let route = stack.pop()?;
+            stack.extend(route.children.iter().rev());
+            Some(route)
+        })
+    }
+
     /// The keys of the routes at or below this one that name a receiver.
     pub fn keys_of(&self, receiver: &str) -> Vec<&str> {
-        let own = (*self.receiver == *receiver).then_some(self.key.as_str());
-        own.into_iter().chain(self.children.iter().flat_map(|child| child.keys_of(receiver))).collect()
+        self.all().filter(|route| *route.receiver == *receiver).map(|route| route.key.as_str()).collect()
+    }
+
+    /// Whether this route gives a group with these labels this key.
+    pub(crate) fn has_group(&self, labels: &TagSet, key: &str) -> bool {
+        key.starts_with(&self.key) && self.group(labels).1 == key
     }
 
     /// The labels of an alert's group in this route, and Alertmanager's key of that group.

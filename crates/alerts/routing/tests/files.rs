@@ -36,7 +36,7 @@ fn all_problems_are_reported_with_their_places() {
         "route": { "receiver": "a", "group_wiat": "1s", "routes": [
             { "receiver": "c", "repeat_interval": "5m1h", "matchers": ["team"], "mute_time_intervals": ["night"] },
         ] },
-        "time_intervals": [{ "name": "x", "time_intervals": [{ "location": "Mars", "weekdays": ["friday:monday"] }] }],
+        "time_intervals": [{ "name": "x", "time_intervals": [{ "location": "Mars", "weekdays": ["friday:someday"] }] }],
         "tracking": {},
     })));
     let mut paths: Vec<String> = problems.iter().map(|problem| problem.path.join(".")).collect();
@@ -61,6 +61,7 @@ fn time_intervals_follow_the_local_clock() {
     let hours = json!([{ "start_time": "09:00", "end_time": "17:00" }]);
     let tree = routes(file(json!({ "time_intervals": [
         { "name": "office", "time_intervals": [{ "times": hours, "weekdays": ["monday:friday"], "location": "Europe/Berlin" }] },
+        { "name": "weekend", "time_intervals": [{ "weekdays": ["friday:monday"], "years": ["2029"] }] },
         { "name": "closing", "time_intervals": [{ "days_of_month": ["-2:-1"], "months": ["february"], "years": ["2028"] }] },
     ] })));
 
@@ -73,9 +74,32 @@ fn time_intervals_follow_the_local_clock() {
         ("2028-02-27T23:59:00Z", ""),
         ("2028-02-29T12:00:00Z", "closing,office"),
         ("2027-02-28T12:00:00Z", ""),
+        ("2029-01-04T23:59:59Z", ""),
+        ("2029-01-05T00:00:00Z", "weekend"),
+        ("2029-01-07T12:00:00Z", "weekend"),
+        ("2029-01-08T23:59:59Z", "weekend"),
+        ("2029-01-09T00:00:00Z", ""),
     ] {
         let nanos = time.parse::<jiff::Timestamp>().unwrap().as_nanosecond() as i64;
         assert_eq!(tree.intervals_at(nanos).join(","), expected, "{time}");
+    }
+}
+
+#[test]
+fn only_what_version_5_would_misread_needs_version_6() {
+    let weekdays = |range: &str| json!({ "time_intervals": [{ "name": "x", "time_intervals": [{ "weekdays": [range] }] }] });
+    let template = |text: &str| json!({ "templates": [{ "file": "a.tmpl", "text": text }] });
+    let slack = |text: &str| json!({ "receivers": [{ "name": "a", "slack_configs": [{ "text": text }] }] });
+
+    for (more, is_new) in [
+        (json!({ "route": { "receiver": "a", "routes": [{ "labels": { "team": "db" } }] } }), true),
+        (weekdays("friday:monday"), true),
+        (weekdays("sunday:saturday"), false),
+        (template(r#"{{ define "a" }}{{ addDuration "1h" now }}{{ end }}"#), true),
+        (slack(r#"{{ toDate "2006" "2027" }}"#), true),
+        (slack("toDate {{ .CommonLabels.toDate }} {{ dict }}"), false),
+    ] {
+        assert_eq!(routes(file(more.clone())).version_6_feature().is_some(), is_new, "{more}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! The integration tests of this package, in one binary.
 
 mod files;
+mod route_labels;
 mod templates;
 
 use model::TagSet;

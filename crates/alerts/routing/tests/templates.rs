@@ -70,6 +70,20 @@ fn templates_render_as_in_alertmanager() {
             "a http://p/a;b http://p/b;",
         ),
         ("{{ .CommonLabels }}; {{ .NotificationReason }}", "alertname=Down, team=db; first notification"),
+        (
+            r#"{{ list "disk" 95 1.5 true | join " " }} {{ .CommonLabels.Values.Join ":" }}"#,
+            "disk 95 1.5 true Down:db",
+        ),
+        (r#"{{ title "db1.example.com ISN'T up" }}"#, "Db1.example.com Isn't Up"),
+        (r#"{{ base64encode "a?b>>" }} {{ base64decode "YT9iPj4=" }}"#, "YT9iPj4= a?b>>"),
+        (r#"{{ base64encode "???" }}"#, "Pz8_"),
+        (r#"{{ (toDate "2006" "2027").Unix }} {{ (toDate "2006" "soon").IsZero }}"#, "1798761600 true"),
+        (r#"{{ mustToDate "2006-01-02" "2027-01-09" | date "Monday" }}"#, "Saturday"),
+        (
+            r#"{{ range list "-30m" "1h0.5s" "0" }}{{ addDuration . (index $.Alerts 0).StartsAt }} {{ end }}"#,
+            "1800000 7200500 3600000 ",
+        ),
+        (r#"[{{ routeLabels "team" }}{{ .RouteLabels.team }}]"#, "[]"),
         ("{{ len (slice .Alerts 1 3).Firing }}", "1"),
         (r#"{{ dict "a" (append (list 1) "b") | toJson }}"#, r#"{"a":[1,"b"]}"#),
         ("{{ (index .Alerts.Resolved 0).Annotations.summary }}", "c-is-down"),
@@ -92,5 +106,21 @@ fn templates_render_as_in_alertmanager() {
     ] {
         let template = Template::with_library(source, "text", &library).expect(source);
         assert_eq!(template.render_marked(&data).expect(source).text(), expected, "{source}");
+    }
+}
+
+#[test]
+fn invalid_arguments_fail_a_template() {
+    let library = std::sync::Arc::new(library());
+    let data = Data::new(&notification(), "");
+    for (call, cause) in [
+        (r#"mustToDate "2006" "soon""#, "not a valid time"),
+        (r#"addDuration "30" now"#, "not a duration"),
+        (r#"base64decode "a""#, "not URL-safe base64"),
+        (r#"join "," "a""#, "expected a list"),
+    ] {
+        let template = Template::with_library(&format!("{{{{ {call} }}}}"), "text", &library).expect(call);
+        let error = data.render(&template).expect_err(call).to_string();
+        assert!(error.contains(cause), "{error}");
     }
 }

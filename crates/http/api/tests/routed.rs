@@ -17,6 +17,7 @@ async fn firing_to(webhook: Server, labels: &[Value]) -> (Fixture, Server) {
     let tree = json!({"config": {
         "route": {"receiver": "ops", "group_by": ["alertname"], "group_wait": "0s", "routes": [
             {"matchers": ["alertname=Muted"], "mute_time_intervals": ["always"]},
+            {"matchers": ["alertname=Labelled"], "labels": {"team": "of {{ .CommonLabels.host }}"}},
             {"matchers": ["alertname=Slow"], "group_wait": "1h"},
             {"matchers": ["alertname=Frequent"], "group_interval": "1s", "repeat_interval": "1s"},
         ]},
@@ -49,6 +50,14 @@ async fn the_api_and_the_webhook_have_the_same_fingerprint() {
     until("the notification", || !webhook.requests().is_empty()).await;
     assert_eq!(webhook.requests()[0].json()["alerts"][0]["fingerprint"], "744e61ca074bea90");
     assert_eq!(get(&server, "/api/v2/alerts").await[0]["fingerprint"], "744e61ca074bea90");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_api_and_the_webhook_have_the_labels_of_the_route() {
+    let (server, webhook) = firing(&[json!({"alertname": "Labelled", "host": "a"})]).await;
+    until("the notification", || !webhook.requests().is_empty()).await;
+    assert_eq!(webhook.requests()[0].json()["routeLabels"], json!({"team": "of a"}));
+    assert_eq!(get(&server, "/api/v2/alerts/groups").await[0]["routeLabels"], json!({"team": "of a"}));
 }
 
 #[tokio::test(flavor = "multi_thread")]

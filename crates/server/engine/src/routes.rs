@@ -52,6 +52,12 @@ impl Engine {
             ));
         }
 
+        if !self.catalog().has_version_6()
+            && let Some(feature) = routes.version_6_feature()
+        {
+            return Err(TaskError::Invalid(format!("{feature} can be used once all members are upgraded")));
+        }
+
         // An export states the urgency that is in force, and the original file may not. Both mean the stored tree.
         let keeps_urgency = routes.urgency.is_none_or(|stated| stated == urgency);
         let differs = if keeps_urgency {

@@ -11,6 +11,7 @@ use crate::services::teams::{self, Card};
 use crate::services::{telegram, webex};
 use crate::web::clip;
 use config::tables;
+use http_client::Proxy;
 use model::Level;
 
 const DISCORD_CONTENT_CHARS_MAX: usize = 2000;
@@ -47,6 +48,7 @@ pub(super) fn discord(s: &Settings<'_>) -> Sender {
 /// `list` is `msteams` or `msteamsv2`.
 pub(super) fn teams(s: &Settings<'_>, list: &str) -> Sender {
     let url = s.url("webhook_url", "", "");
+    s.warn_if_ended(&url);
     let escaped = |text| teams::escaped(Markup::AdaptiveCard, &text);
     let card = setting!(Card {
         title: s.optional("title", &format!("{list}.default.title")).map(escaped),
@@ -63,11 +65,26 @@ pub(super) fn teams(s: &Settings<'_>, list: &str) -> Sender {
         },
     });
 
-    Service::new("teams", &url, &[&url]).sender(s, move |group| {
+    let mut transport = s.transport();
+    if list == "msteamsv2" {
+        inherit_proxy(s, &mut transport.connection.proxy);
+    }
+
+    Service::new("teams", &url, &[&url]).sender_with(transport, move |group| {
         let card = card.get(group);
         let text = if group.is_plain() { teams::paragraphs(&card.text) } else { card.text.clone() };
         Ok(Some(Card { text, ..card }.request(&url)))
     })
+}
+
+/// As in Alertmanager, `msteamsv2_configs` alone keep the global `proxy_url` beside an `http_config` of their own.
+fn inherit_proxy(s: &Settings<'_>, proxy: &mut Proxy) {
+    let global = s.global.value("http_config").and_then(|http| http["proxy_url"].as_str());
+    if let Some(url) = global.filter(|url| !url.is_empty())
+        && matches!(proxy, Proxy::FromEnvironment)
+    {
+        *proxy = Proxy::Url { url: url.to_owned(), exceptions: String::new(), headers: Vec::new() };
+    }
 }
 
 pub(super) fn telegram(s: &Settings<'_>) -> Sender {
@@ -99,7 +116,7 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
         move |group| {
             let (markup, parse_mode) =
                 if group.is_plain() { (Markup::Plain, String::new()) } else { (markup, parse_mode.clone()) };
-            let text = markup.escape(&body.get(group), telegram::CHARS_MAX);
+            let text = telegram::fitted(markup, &body.get(group));
             Ok(Some(telegram::Message { text, parse_mode, ..fixed.clone() }.request(&url)))
         },
     )

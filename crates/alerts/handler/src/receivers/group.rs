@@ -7,8 +7,9 @@ use crate::{DeliveryError, service_test};
 use alert_types::notification::{Occasion, Urgency};
 use alert_types::{Delivery, EventKey};
 use model::{Level, TagSet};
-use routing::templates::Data;
+use routing::templates::{Data, RouteLabels};
 use routing::{Notification, RoutedAlert, Routes};
+use serde_json::Value;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use template::{MarkedText, Origin};
@@ -19,6 +20,8 @@ pub(super) struct IntegrationContext {
     /// `external-url`, or else the URL of this member.
     url: String,
     send_resolved: bool,
+    /// `None` for the sample, which belongs to no route.
+    routes: Option<Arc<Routes>>,
 }
 
 pub(super) struct Group<'a> {
@@ -26,6 +29,7 @@ pub(super) struct Group<'a> {
     pub delivery: &'a Delivery,
     pub retry: &'a Retry,
     context: &'a IntegrationContext,
+    route_labels: RouteLabels,
     data: OnceCell<Data>,
 }
 
@@ -47,10 +51,10 @@ pub(super) fn sample() -> Delivery {
 }
 
 impl IntegrationContext {
-    pub fn new(services: &Services, routes: &Routes, send_resolved: bool) -> IntegrationContext {
+    pub fn new(services: &Services, routes: &Arc<Routes>, send_resolved: bool) -> IntegrationContext {
         let links = services.links().or_of_tree(routes);
         let url = links.base().unwrap_or(services.url.trim_end_matches("/kapacitor/v1")).to_owned();
-        IntegrationContext { links, url, send_resolved }
+        IntegrationContext { links, url, send_resolved, routes: Some(routes.clone()) }
     }
 
     pub fn sample() -> IntegrationContext {
@@ -58,6 +62,7 @@ impl IntegrationContext {
             links: Links::default(),
             url: "http://localhost".to_owned(),
             send_resolved: true,
+            routes: None,
         }
     }
 
@@ -65,17 +70,39 @@ impl IntegrationContext {
         let notification = delivery.group.as_deref().cloned();
         let mut notification =
             notification.ok_or_else(|| DeliveryError::retryable(FAILED, "the notification has no group"))?;
-        notification.alerts.retain(|(_, alert)| self.send_resolved || alert.ends.is_none());
         notification.add_generator_urls(|key, alert| self.links.routed(key, alert));
-        Ok(Group { notification, delivery, retry, context: self, data: OnceCell::new() })
+
+        // All integrations of a receiver get the same labels, whether or not they get recoveries.
+        let route_labels = self.route_labels(&notification);
+        notification.alerts.retain(|(_, alert)| self.send_resolved || alert.ends.is_none());
+        Ok(Group { notification, delivery, retry, context: self, route_labels, data: OnceCell::new() })
+    }
+
+    fn route_labels(&self, notification: &Notification) -> RouteLabels {
+        let Some(routes) = &self.routes else { return RouteLabels::default() };
+        let labels = routes.labels_of(notification, &self.url);
+        for failure in &labels.failures {
+            let receiver = &*notification.receiver;
+            tracing::warn!(receiver, err = %failure, "a route label has failed; sending the notification without it");
+        }
+        labels
     }
 }
 
 impl<'a> Group<'a> {
     pub fn data(&self) -> &Data {
         self.data.get_or_init(|| {
-            Data::new(&self.notification, self.external_url()).with_page_url(self.page().unwrap_or_default())
+            Data::new(&self.notification, self.external_url())
+                .with_page_url(self.page().unwrap_or_default())
+                .with_route_labels(self.route_labels.clone())
         })
+    }
+
+    /// The payload of Alertmanager's webhooks, with at most `alerts_max` alerts.
+    pub fn json(&self, alerts_max: usize) -> Value {
+        let mut body = self.notification.json(self.external_url(), alerts_max);
+        body["routeLabels"] = self.route_labels.iter().collect();
+        body
     }
 
     pub fn external_url(&self) -> &str {
@@ -103,7 +130,7 @@ impl<'a> Group<'a> {
         let worst = alerts.iter().rev().max_by_key(|(_, alert)| (alert.ends.is_none(), alert.level));
         let notification =
             Notification { alerts: Vec::from_iter(worst.cloned()), ..self.notification.clone() };
-        Group { notification, data: OnceCell::new(), ..*self }
+        Group { notification, route_labels: self.route_labels.clone(), data: OnceCell::new(), ..*self }
     }
 
     pub fn level(&self) -> Level {

@@ -23,18 +23,20 @@ type Path = Vec<String>;
 /// file with the stored secrets in place of the hidden ones.
 pub fn moved_secrets(given: &Value, restored: &Value, stored: &Value) -> Vec<Problem> {
     let mut known = BTreeSet::new();
-    for Integration { secrets, hosts } in integrations(stored) {
+    for Integration { secrets, hosts, .. } in integrations(stored) {
         for (_, secret) in secrets {
             known.extend(hosts.iter().map(|host| (secret.to_string(), host.to_owned())));
         }
     }
 
+    let has_new_labels = route_labels(&restored["route"]) != route_labels(&stored["route"]);
     let mut moved = BTreeSet::new();
-    for Integration { secrets, hosts } in integrations(restored) {
+    for Integration { secrets, hosts, has_templated_host } in integrations(restored) {
         for (path, secret) in secrets {
             let was_restored = at(given, &path).is_some_and(is_placeholder) && !is_placeholder(secret);
             let is_known = |host: &str| known.contains(&(secret.to_string(), host.to_owned()));
-            if was_restored && !hosts.iter().all(is_known) {
+            let may_move = !hosts.iter().all(is_known) || (has_templated_host && has_new_labels);
+            if was_restored && may_move {
                 moved.insert(path);
             }
         }
@@ -42,6 +44,17 @@ pub fn moved_secrets(given: &Value, restored: &Value, stored: &Value) -> Vec<Pro
 
     let message = format!("{HIDDEN} stands for a secret that is stored for another host: provide the secret");
     moved.into_iter().map(|path| Problem { path, message: message.clone() }).collect()
+}
+
+/// The `labels` of a route and of those below it.
+fn route_labels(route: &Value) -> Vec<&Value> {
+    let children = route["routes"].as_array().into_iter().flatten();
+    route.get("labels").into_iter().chain(children.flat_map(route_labels)).collect()
+}
+
+/// Whether a template begins before the path of an address.
+fn has_templated_host(address: &str) -> bool {
+    address.split_once("{{").is_some_and(|(literal, _)| literal.matches('/').count() <= 2)
 }
 
 fn is_placeholder(value: &Value) -> bool {
@@ -59,6 +72,8 @@ struct Integration<'a> {
     /// Each has the place at which the file sets it.
     secrets: Vec<(Path, &'a Value)>,
     hosts: Hosts,
+    /// The labels of routes may decide where it sends.
+    has_templated_host: bool,
 }
 
 fn integrations(document: &Value) -> Vec<Integration<'_>> {
@@ -116,6 +131,15 @@ impl<'a> Integration<'a> {
         }
         for address in addresses {
             integration.hosts.add(address);
+            integration.has_templated_host |= has_templated_host(address);
+        }
+
+        if kind == "msteamsv2"
+            && let Some(http) = global.and_then(|global| global.get(HTTP_CONFIG))
+            && own
+                .is_some_and(|(_, own)| own.get(HTTP_CONFIG).is_some_and(|http| http["proxy_url"].is_null()))
+        {
+            integration.hosts.add(http["proxy_url"].as_str().unwrap_or_default());
         }
         integration
     }
@@ -222,6 +246,34 @@ mod tests {
         ] {
             assert_eq!(refused(path, value), expected, "{path}");
         }
+    }
+
+    #[test]
+    fn a_hidden_secret_follows_neither_a_route_label_nor_an_inherited_proxy() {
+        let file = |host: &str, proxy: &str| {
+            let http = json!({ "bearer_token": "s3cret" });
+            json!({
+                "global": { "http_config": { "proxy_url": proxy } },
+                "route": { "routes": [{ "labels": { "host": host } }] },
+                "receivers": [{
+                    "name": "ops",
+                    "webhook_configs": [
+                        { "url": "https://{{ routeLabels `host` }}/", "http_config": http },
+                        { "url": "https://hook.example/{{ routeLabels `host` }}", "http_config": http },
+                    ],
+                    "msteamsv2_configs": [{ "webhook_url": "https://teams.example/s3cret", "http_config": {} }],
+                }],
+            })
+        };
+        let refused = |edited: Value| {
+            let moved = moved_secrets(&routing::secrets::hidden(&edited), &edited, &file("a", "http://a"));
+            let places = moved.into_iter().filter(|problem| problem.path[0] == "receivers");
+            places.map(|problem| problem.path[2..4].join(".")).collect::<BTreeSet<_>>()
+        };
+
+        assert!(refused(file("a", "http://a")).is_empty());
+        assert_eq!(refused(file("b", "http://a")), ["webhook_configs.0".to_owned()].into());
+        assert_eq!(refused(file("a", "http://b")), ["msteamsv2_configs.0".to_owned()].into());
     }
 
     #[test]

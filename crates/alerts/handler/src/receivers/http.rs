@@ -38,8 +38,15 @@ impl Service {
         s: &Settings<'_>,
         request: impl Fn(&Group<'_>) -> Result<Option<Request>, DeliveryError> + Send + Sync + 'static,
     ) -> Sender {
+        self.sender_with(s.transport(), request)
+    }
+
+    pub fn sender_with(
+        self,
+        transport: TransportSettings,
+        request: impl Fn(&Group<'_>) -> Result<Option<Request>, DeliveryError> + Send + Sync + 'static,
+    ) -> Sender {
         let Service { kind, url, secrets, refusal, rules } = self;
-        let transport = s.transport();
         Sender {
             kind,
             connect: Box::new(move |services, context| {

@@ -18,6 +18,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         "{}/v2/alerts",
         s.url("api_url", "opsgenie_api_url", "https://api.opsgenie.com").trim_end_matches('/')
     );
+    s.warn_if_ended(&url);
     let secret = s.required("api_key", "opsgenie_api_key");
     let key = s.rendered("api_key", &secret);
     s.ignore_credentials("api_key replaces it");

@@ -16,6 +16,7 @@ const TITLE_CHARS_MAX: usize = 1024;
 payload! {
     struct Message {
         channel: String,
+        text: String,
         emoji: String,
         avatar: String,
         attachments: Vec<Attachment>,
@@ -41,6 +42,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
     let message = setting!(Message {
         channel: s.kept("channel", ""),
+        text: s.optional("message_text", "").escaped(Markup::Chat, CHARS_MAX),
         emoji: s.text("emoji", "rocketchat.default.emoji"),
         avatar: s.text("icon_url", "rocketchat.default.iconurl"),
         attachments: Setting::all(vec![attachment]),

@@ -55,6 +55,13 @@ impl<'a> Settings<'a> {
         url
     }
 
+    /// Warns if the service at `url` has ended, or is about to.
+    pub fn warn_if_ended(&self, url: &str) {
+        if let Some(warning) = crate::deprecation::of_url(url) {
+            self.own.warn(&[], warning);
+        }
+    }
+
     /// In Go's or in Prometheus' notation. Zero counts as absent.
     pub fn duration(&self, key: &str) -> Option<Duration> {
         let duration = self.own.parsed(key, |text| {
@@ -104,7 +111,7 @@ impl<'a> Settings<'a> {
         if !source.contains("{{") {
             return Setting::fixed(Some(MarkedText::new(Origin::Author, source)));
         }
-        self.compile(key, source, |template| template, |template, group| template.render_marked(group.data()))
+        self.compile(key, source, |template| template, |template, group| group.data().render(template))
     }
 
     /// A setting that decides who is notified, or how urgently. The fallback keeps it.

@@ -1,23 +1,17 @@
 //! `slack_configs`.
 
+mod follow_ups;
+
 use super::Sender;
-use super::group::Group;
 use super::http::Service;
 use super::setting::Setting;
 use super::settings::Settings;
 use crate::markup::Markup;
 use crate::services::slack::{Action, Attachment, CHARS_MAX, Confirmation, Field, Message, refusal, rules};
-use crate::web::Request;
-use alert_types::notification::Occasion;
-use parking_lot::Mutex;
-use std::collections::HashMap;
-use std::sync::Arc;
+use follow_ups::FollowUps;
 
 const APP_URL: &str = "https://slack.com/api/chat.postMessage";
 const TITLE_CHARS_MAX: usize = 1024;
-
-/// Maximum groups whose messages are remembered. Without recoveries, their entries would never be removed.
-const POSTED_MAX: usize = 10_000;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let (url, token) = endpoint(s);
@@ -53,15 +47,11 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         link_names: Setting::fixed(s.switch("link_names")).unless_plain(),
     });
 
-    let posted = s.switch("update_message").then(MessageIds::default);
-    if posted.is_some() && !url.ends_with("/chat.postMessage") && url != crate::secrets::HIDDEN {
-        s.own.report(&["update_message"], "it needs an app token, or chat.postMessage as api_url");
-    }
-
+    let follow_ups = FollowUps::read(s, &url);
     let service = Service { refusal, rules: rules(false), ..Service::new("slack", &url, &[&url, &token]) };
     service.sender(s, move |group| {
-        Ok(Some(match &posted {
-            Some(posted) => posted.request(group, message.get(group), &url, &token),
+        Ok(Some(match &follow_ups {
+            Some(follow_ups) => follow_ups.request(group, message.get(group), &url, &token),
             None => message.get(group).request(&url, &token),
         }))
     })
@@ -126,41 +116,4 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
         confirm: confirm
             .map(move |confirm| Some(confirm).filter(|confirm| !is_link && !confirm.text.is_empty())),
     })
-}
-
-/// The channel ID and the timestamp of each group's message, for `update_message`. It is not replicated.
-#[derive(Clone, Default)]
-struct MessageIds(Arc<Mutex<HashMap<String, (String, String)>>>);
-
-impl MessageIds {
-    /// A message is known again only after a success, so a new one follows an update that has failed.
-    fn request(&self, group: &Group<'_>, mut message: Message, url: &str, token: &str) -> Request {
-        let key = group.notification.key.clone();
-        let is_open = !group.is_resolved();
-        let posted = self.clone();
-        let earlier = self.0.lock().remove(&key);
-
-        let mut url = url.to_owned();
-        if group.notification.occasion != Occasion::First
-            && let Some((channel, ts)) = earlier
-        {
-            message.channel = Some(channel);
-            message.ts = ts;
-            url = url.replace("/chat.postMessage", "/chat.update");
-        }
-
-        message.request(&url, token).then(move |response| {
-            if is_open
-                && let Some(channel) = response["channel"].as_str()
-                && let Some(ts) = response["ts"].as_str()
-            {
-                let mut posted = posted.0.lock();
-                if posted.len() == POSTED_MAX {
-                    posted.clear();
-                }
-                posted.insert(key, (channel.to_owned(), ts.to_owned()));
-            }
-            Ok(None)
-        })
-    }
 }

@@ -84,6 +84,7 @@ impl Account {
             ["region", "access_key", "secret_key", "profile", "role_arn", "external_id"]
                 .map(|key| section.text(key).unwrap_or_default());
         section.ignore("service_name", "the service is always SNS");
+        section.ignore_all(&["session_name", "tags"], "Alertmanager does not use it for SNS either");
         if arn.is_empty() {
             section.ignore("external_id", "it needs role_arn");
         }

@@ -63,7 +63,7 @@ impl Settings<'_> {
 pub(super) fn typed(text: &MarkedText) -> Value {
     match as_json(text).and_then(|json| serde_json::from_str(&json).ok()) {
         None if text.text().is_empty() => Value::Null,
-        None | Some(Value::String(_) | Value::Null) => text.text().into(),
+        None | Some(Value::Null) => text.text().into(),
         // Some numbers are identifiers, which must keep their digits.
         Some(Value::Number(number)) if number.to_string() != text.text().trim() => text.text().into(),
         Some(value) => value,
@@ -111,6 +111,8 @@ mod tests {
             ("§", Origin::Value, r#"[{"a":1}]"#, json!(r#"[{"a":1}]"#)),
             ("§", Origin::Value, "404", json!(404)),
             ("§", Origin::Value, "1.10", json!("1.10")),
+            ("§", Origin::Json, r#""404""#, json!("404")),
+            (r#""§""#, Origin::Value, "007", json!("007")),
             ("§", Origin::Value, "", Value::Null),
             ("a: §", Origin::Value, "b", json!("a: b")),
             (r#"{"a\"": "§"}"#, Origin::Value, "\", \"b\": \"\n", json!({ "a\"": "\", \"b\": \"\n" })),

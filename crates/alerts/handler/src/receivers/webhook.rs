@@ -33,7 +33,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             return Ok(Some(post.request(&payload.get(reduced.as_ref().unwrap_or(group)))));
         }
 
-        let mut body = group.notification.json(group.external_url(), alerts_max);
+        let mut body = group.json(alerts_max);
         if group.delivery.provisional {
             body["provisional"] = true.into();
         }
@@ -49,11 +49,16 @@ pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
     }
 
     let alerts_max = alerts_max(s);
+    let metadata = s.pairs("metadata");
     Service::new("incidentio", &url, &[&url, &token]).sender(s, move |group| {
         let post = Post { url: url.clone(), token: token.clone(), key: group.delivery.key() };
+        let metadata = metadata.get(group);
         let body_with = |count: usize| {
-            let mut body = group.notification.json(group.external_url(), count);
+            let mut body = group.json(count);
             body["version"] = "1".into();
+            if !metadata.is_empty() {
+                body["metadata"] = metadata.iter().cloned().collect();
+            }
             body
         };
 

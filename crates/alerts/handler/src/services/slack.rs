@@ -42,6 +42,8 @@ payload! {
         link_names: bool,
         /// The message that this one replaces.
         ts: String,
+        /// The message that this one replies to.
+        thread_ts: String,
     }
 }
 

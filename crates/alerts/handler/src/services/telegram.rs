@@ -6,9 +6,12 @@ use crate::markup::Markup;
 use crate::web::{FAILED, Request, error_message};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
+use template::MarkedText;
 
 /// The longest message that Telegram accepts.
 pub(crate) const CHARS_MAX: usize = 4096;
+/// The longest HTML that Telegram parses.
+const HTML_BYTES_MAX: usize = 32 << 10;
 /// The longest caption of a photo, in UTF-16 code units.
 const CAPTION_UNITS_MAX: usize = 1024;
 
@@ -48,6 +51,24 @@ pub(crate) fn markup(parse_mode: &str) -> Option<Markup> {
         "html" => Some(Markup::Html),
         _ => None,
     }
+}
+
+/// Escapes a message, and shortens it if Telegram would refuse it. The tags of HTML, and so the targets of links, do not count.
+pub(crate) fn fitted(markup: Markup, message: &MarkedText) -> String {
+    if markup == Markup::Html && message.text().len() <= HTML_BYTES_MAX {
+        let html = markup.escape(message, HTML_BYTES_MAX);
+        if html.len() <= HTML_BYTES_MAX && chars_outside_tags(&html) <= CHARS_MAX {
+            return html;
+        }
+    }
+    markup.escape(message, CHARS_MAX)
+}
+
+fn chars_outside_tags(html: &str) -> usize {
+    let mut parts = html.split('<');
+    let beginning = parts.next();
+    let after_tags = parts.map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    beginning.into_iter().chain(after_tags).map(|text| text.chars().count()).sum()
 }
 
 /// A message that is too long for a caption is sent whole, without the chart.

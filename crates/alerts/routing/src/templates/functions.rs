@@ -1,6 +1,9 @@
 //! The functions and methods of Alertmanager's templates.
 
 use super::{Alerts, Data, Labels, Pair};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE;
+use prometheus_rules::templates::title::{Rest, title};
 use prometheus_rules::templates::{WRONG_ARGUMENTS, call_shared, text};
 use std::collections::BTreeMap;
 use template::{Collections, Content, Extension, List, MarkedText, Origin, Time, TimeZone, Value};
@@ -27,7 +30,16 @@ pub(super) const NAMES: &[&str] = &[
     "list",
     "append",
     "dict",
+    "addDuration",
+    "base64decode",
+    "base64encode",
+    "mustToDate",
+    "routeLabels",
+    "toDate",
 ];
+
+/// Members of cluster version 5 know this many of the first [`NAMES`].
+pub(super) const COUNT_IN_VERSION_5: usize = 20;
 
 /// Owns the labels that methods return, because values only borrow them.
 #[derive(Default)]
@@ -70,9 +82,9 @@ impl Extension for Data {
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
         let result = match (function, args) {
-            ("title", [value]) => title(text(value)?),
+            ("title", [value]) => title(text(value)?, Rest::Lowered),
             ("trimSpace", [value]) => text(value)?.trim().to_owned(),
-            ("join", [separator, list]) => strings(list)?.join(text(separator)?),
+            ("join", [separator, list]) => printed(list)?.join(text(separator)?),
             ("safeUrl", [value]) => return Ok(Value::Safe(Content::Url, text(value)?.to_owned().into())),
             ("urlUnescape", [value]) => {
                 gofmt::url::unescape(text(value)?, true).ok_or("invalid URL escape")?.into_owned()
@@ -94,6 +106,22 @@ impl Extension for Data {
                 let zone = TimeZone::get(text(name)?).map_err(|_| "unknown time zone")?;
                 return Ok(Value::Time(time.in_zone(Some(&zone))));
             }
+            ("toDate", [layout, value]) => {
+                return Ok(Value::Time(Time::parse(text(layout)?, text(value)?).unwrap_or(Time::ZERO)));
+            }
+            ("mustToDate", [layout, value]) => {
+                let time = Time::parse(text(layout)?, text(value)?);
+                return Ok(Value::Time(time.ok_or("the text is not a valid time in this layout")?));
+            }
+            ("addDuration", [duration, Value::Time(time)]) => {
+                return Ok(Value::Int(time.add(signed_nanos(text(duration)?)?).unix_in(1000)));
+            }
+            ("base64encode", [value]) => URL_SAFE.encode(text(value)?),
+            ("base64decode", [value]) => {
+                let bytes = URL_SAFE.decode(text(value)?.replace(['\r', '\n'], ""));
+                String::from_utf8_lossy(&bytes.map_err(|_| "the text is not URL-safe base64")?).into_owned()
+            }
+            ("routeLabels", [name]) => return self.resolver.resolve(text(name)?).map(Value::from),
             ("now", []) => return Ok(Value::time(self.now)),
             ("since", [Value::Time(time)]) => {
                 return Ok(Value::Duration(Time::from_unix_nanos(self.now).sub(*time)));
@@ -114,7 +142,7 @@ impl Extension for Data {
         match (function, origins) {
             ("join", [separator, _]) if is_authors(separator) => {
                 let mut marked = MarkedText::default();
-                for (index, item) in strings(&args[1]).ok()?.iter().enumerate() {
+                for (index, item) in printed(&args[1]).ok()?.iter().enumerate() {
                     marked.push(Origin::Author, if index == 0 { "" } else { separator.text() });
                     marked.push(Origin::Value, item);
                 }
@@ -123,6 +151,7 @@ impl Extension for Data {
             ("reReplaceAll", [pattern, new, input]) if is_authors(new) => {
                 replaced(pattern.text(), new.text(), input)
             }
+            ("routeLabels", [name]) => self.resolver.rendered(name.text()).cloned(),
             _ => None,
         }
     }
@@ -215,6 +244,25 @@ fn replaced(pattern: &str, replacement: &str, input: &MarkedText) -> Option<Mark
     Some(marked)
 }
 
+/// Parses a duration such as `-1h30m`.
+fn signed_nanos(text: &str) -> Result<i64, String> {
+    if text == "0" {
+        return Ok(0);
+    }
+    let duration = text.parse::<jiff::SignedDuration>().ok();
+    let nanos = duration.and_then(|duration| i64::try_from(duration.as_nanos()).ok());
+    nanos.ok_or_else(|| format!("{text:?} is not a duration such as -30m"))
+}
+
+/// The items of a list of any type, as `print` shows them.
+fn printed(value: &Value<'_>) -> Result<Vec<String>, String> {
+    match value {
+        Value::Nil => Ok(Vec::new()),
+        Value::List(list) => Ok(list.iter().map(|item| template::print(&[item])).collect()),
+        other => Err(format!("expected a list; got {}", other.type_name())),
+    }
+}
+
 fn strings(value: &Value<'_>) -> Result<Vec<String>, String> {
     let Value::List(list) = value else {
         return Err(format!("expected []string; got {}", value.type_name()));
@@ -241,19 +289,4 @@ fn pairs(value: &Value<'_>) -> Vec<Pair> {
             .collect(),
         _ => Vec::new(),
     }
-}
-
-/// Capitalizes each word, and lowers its other letters.
-fn title(text: &str) -> String {
-    let mut out = String::new();
-    let mut is_in_word = false;
-    for c in text.chars() {
-        if is_in_word {
-            out.extend(c.to_lowercase())
-        } else {
-            out.extend(c.to_uppercase())
-        }
-        is_in_word = c.is_alphanumeric() || (is_in_word && "_'.:".contains(c));
-    }
-    out
 }

@@ -12,13 +12,14 @@ use crate::merged_alerts::matchers;
 use crate::merged_alerts::{MergedAlert, find, groups_of};
 use crate::query;
 use crate::reply::Reply;
-use alert_types::ReceiverKind;
 use alert_types::labels::Matcher;
+use alert_types::{EventKey, ReceiverKind};
 use alerting::groups::{Group, GroupName};
 use alerting::{Alert, Alerting, Hold};
 use bytes::Bytes;
 use http::StatusCode;
 use model::{EventState, Level, Name, TagSet, Time};
+use routing::{Notification, RoutedAlert, Routes};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{once, repeat_with};
@@ -92,10 +93,48 @@ pub async fn alerts(call: Call) -> Reply {
 /// GET /api/v2/alerts/groups: the groups of the routing tree, and one for each topic with other alerts.
 pub async fn groups(call: Call) -> Reply {
     let with_muted = !is_excluded(&call, "muted");
-    long_list(call, selected, |alerts| grouped(alerts, with_muted)).await.unwrap_or_else(refused)
+    let tree = LabelledTree::of(&call);
+    long_list(call, selected, |alerts| grouped(alerts, with_muted, tree)).await.unwrap_or_else(refused)
 }
 
-fn grouped(alerts: Vec<AlertView>, with_muted: bool) -> impl Iterator<Item = Bytes> + Send + 'static {
+/// A routing tree whose routes have labels.
+struct LabelledTree {
+    routes: Arc<Routes>,
+    external_url: String,
+}
+
+impl LabelledTree {
+    fn of(call: &Call) -> Option<LabelledTree> {
+        let routes = call.server.engine.catalog().routes().filter(|routes| routes.has_labels())?.clone();
+        let configured = call.server.engine.configuration().borrow().farad.external_url.clone();
+        let url =
+            if configured.is_empty() { routes.external_url.clone().unwrap_or_default() } else { configured };
+        Some(LabelledTree { routes, external_url: url.trim_end_matches('/').to_owned() })
+    }
+
+    /// The labels of a group's route, rendered for the listed alerts.
+    fn labels(&self, group: &GroupView, alerts: &[Arc<AlertView>]) -> Value {
+        let mut routed: Vec<&RoutedAlert> = alerts.iter().filter_map(|alert| alert.routed.as_ref()).collect();
+        routed.sort_by_cached_key(|&alert| alert.order());
+        let alerts = routed.into_iter().map(|alert| (EventKey::default(), alert.clone())).collect();
+
+        let notification = Notification {
+            receiver: group.receiver.clone(),
+            key: group.key.to_string(),
+            labels: group.labels.clone(),
+            alerts,
+            time: engine::clock::wall(),
+            ..Notification::default()
+        };
+        self.routes.labels_of(&notification, &self.external_url).iter().collect()
+    }
+}
+
+fn grouped(
+    alerts: Vec<AlertView>,
+    with_muted: bool,
+    tree: Option<LabelledTree>,
+) -> impl Iterator<Item = Bytes> + Send + 'static {
     let mut groups: BTreeMap<GroupView, Vec<Arc<AlertView>>> = BTreeMap::new();
     for alert in alerts.into_iter().map(Arc::new) {
         for group in alert.groups.iter().filter(|group| with_muted || group.muted_by.is_empty()) {
@@ -109,8 +148,11 @@ fn grouped(alerts: Vec<AlertView>, with_muted: bool) -> impl Iterator<Item = Byt
     let alerts = groups.into_iter().flat_map(move |(group, alerts)| {
         let labels = json!(show_tags(&group.labels));
         let receiver = json!({ "name": group.receiver });
-        let begin =
-            format!(r#"{last_group}{{"labels":{labels},"routeLabels":{{}},"receiver":{receiver},"alerts":["#);
+        let tree = tree.as_ref().filter(|_| !group.key.is_empty());
+        let route_labels = tree.map_or_else(|| json!({}), |tree| tree.labels(&group, &alerts));
+        let begin = format!(
+            r#"{last_group}{{"labels":{labels},"routeLabels":{route_labels},"receiver":{receiver},"alerts":["#
+        );
         last_group = "]},";
         let alerts = alerts.into_iter().map(move |alert| alert.json(&group.muted_by));
         once(begin).chain(repeat_with(|| ",".to_owned())).zip(alerts)
@@ -173,6 +215,8 @@ struct AlertView {
     /// Those of a received alert.
     annotations: TagSet,
     end: Time,
+    /// The alert as the labels of routes see it. `None` if the tree has none, or does not get the alert.
+    routed: Option<RoutedAlert>,
 }
 
 /// Whether a parameter is false, in any of Go's spellings.
@@ -205,9 +249,13 @@ fn selected(call: &Call) -> Result<(usize, Vec<AlertView>), Reply> {
                 || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
     });
 
+    let has_route_labels = catalog.routes().is_some_and(|routes| routes.has_labels());
     let shown = found.iter().map(|alert| {
         let expiry = call.server.engine.expiry_of(&catalog, &alert.first().state.id);
-        show(alert, expiry, is_receiver, now)
+        let routed = alert.routed().filter(|_| has_route_labels);
+        let routed =
+            routed.map(|(_, record)| routed_alert(alert.alerting, record, record.routed_annotations()));
+        AlertView { routed, ..show(alert, expiry, is_receiver, now) }
     });
 
     let shown = shown.filter(|alert| {
@@ -220,6 +268,10 @@ fn selected(call: &Call) -> Result<(usize, Vec<AlertView>), Reply> {
     let bytes = |alert: &AlertView| {
         alert_bytes(&alert.state, &alert.tags)
             + alert.annotations.as_bytes().len()
+            + alert
+                .routed
+                .as_ref()
+                .map_or(0, |routed| routed.labels.as_bytes().len() + routed.annotations.as_bytes().len())
             + alert.groups.iter().map(GroupView::bytes).sum::<usize>()
     };
     Ok((shown.iter().map(bytes).sum(), shown))
@@ -258,6 +310,7 @@ fn show(
         acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
         annotations: if source.is_prometheus() { annotations.clone() } else { TagSet::empty() },
         end: expiry.unwrap_or(now.saturating_add(ASSUMED_DURATION)),
+        routed: None,
     }
 }
 
@@ -315,10 +368,12 @@ impl AlertView {
 
 /// The fingerprint that the alert has in notifications.
 fn routed_fingerprint(alerting: &Alerting, alert: &Alert) -> String {
+    routed_alert(alerting, alert, TagSet::empty()).fingerprint()
+}
+
+fn routed_alert(alerting: &Alerting, alert: &Alert, annotations: TagSet) -> RoutedAlert {
     let labels = alert.routed_labels(alerting.severities());
-    let annotations = TagSet::empty();
-    routing::RoutedAlert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
-        .fingerprint()
+    RoutedAlert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
 }
 
 /// Identifies an alert outside of the routing tree.
@@ -372,6 +427,7 @@ mod tests {
             acknowledged: None,
             annotations: TagSet::empty(),
             end: 0,
+            routed: None,
         };
 
         let alerts =
@@ -379,7 +435,7 @@ mod tests {
         for (alerts, expected) in
             [(Vec::new(), json!([])), (alerts, json!([["main:t:alert2", "b"], ["x", "a", "c"]]))]
         {
-            let text = grouped(alerts, true).collect::<Vec<Bytes>>().concat();
+            let text = grouped(alerts, true, None).collect::<Vec<Bytes>>().concat();
             let groups: Vec<Value> = serde_json::from_slice(&text).expect("JSON");
             let groups = groups.iter().map(|group| {
                 let alerts = group["alerts"].as_array().expect("a list").iter();

@@ -124,7 +124,10 @@ mod tests {
             let (routes, findings) =
                 routing::Routes::read(json!({ "route": { "receiver": "ops" }, "receivers": [receiver] }));
             let findings = handler::receivers::check(&routes, findings);
-            assert!(findings.errors.is_empty() && findings.warnings.is_empty(), "{findings:?}");
+            let mut warnings = findings.warnings.iter();
+            let has_no_other_warning =
+                warnings.all(|warning| warning.message.contains("end date for Opsgenie"));
+            assert!(findings.errors.is_empty() && has_no_other_warning, "{findings:?}");
         }
     }
 }

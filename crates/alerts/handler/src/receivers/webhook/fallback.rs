@@ -14,7 +14,7 @@ const ANNOTATION_CHARS_MAX: usize = 256;
 pub(super) fn request(post: Post, group: &Group<'_>, mut body: Value) -> Request {
     let Value::Array(listed) = body["alerts"].take() else { return post.request(&body) };
     let is_firing = |alert: &Value| alert["status"] == "firing";
-    let worst = group.reduced().notification.json(group.external_url(), 1)["alerts"][0].take();
+    let worst = group.reduced().json(1)["alerts"][0].take();
     let resolved = listed.into_iter().filter(|alert| !is_firing(alert));
     let total = group.notification.alerts.len() as u64;
 
@@ -23,6 +23,7 @@ pub(super) fn request(post: Post, group: &Group<'_>, mut body: Value) -> Request
         shorten_values(&mut alert["annotations"]);
     }
     shorten_values(&mut body["commonAnnotations"]);
+    shorten_values(&mut body["routeLabels"]);
 
     Part { post, body, alerts, total }.request()
 }
