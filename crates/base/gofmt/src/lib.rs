@@ -1,8 +1,9 @@
-//! Go's text formats for durations, string literals, URLs and command-line flags. Kapacitor uses them in responses,
+//! Go's text formats for durations, string literals, URLs, globs and command-line flags. Kapacitor uses them in responses,
 //! messages and notifications, so the output must match Go's byte for byte.
 
 mod duration;
 pub mod flags;
+pub mod glob;
 mod quote;
 pub mod url;
 

@@ -12,7 +12,6 @@ mod cpu_profile;
 mod error;
 pub mod fields;
 mod gather;
-mod glob;
 mod go_json;
 pub mod guard;
 pub mod handler_request;

@@ -1,9 +1,9 @@
 //! The query of lists: `pattern`, `offset`, `limit` and `fields`.
 
 use crate::call::{Call, number};
-use crate::glob;
 use crate::query;
 use crate::reply::Reply;
+use gofmt::glob::Glob;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -18,9 +18,11 @@ pub fn page<T>(
 ) -> Result<impl Iterator<Item = T>, Reply> {
     let offset = number(call, "offset", 0)?;
     let limit = number(call, "limit", LIMIT)?;
-    let pattern = call.param("pattern").into_owned();
+    let pattern = call.param("pattern");
+    let selects_all = pattern.is_empty();
+    let glob = Glob::parse(&pattern);
     // As in Kapacitor, an invalid pattern matches nothing, and negative numbers are ignored.
-    let wanted = move |item: &T| pattern.is_empty() || glob::matches(&pattern, id(item)) == Ok(true);
+    let wanted = move |item: &T| selects_all || glob.as_ref().is_ok_and(|glob| glob.matches(id(item)));
     let wanted = items.into_iter().filter(wanted).skip(usize::try_from(offset).unwrap_or(0));
     Ok(wanted.take(usize::try_from(limit).unwrap_or(usize::MAX)))
 }

@@ -1,10 +1,10 @@
 //! Lists the tests of services, and runs them.
 
 use crate::call::Call;
-use crate::glob;
 use crate::json::link;
 use crate::reply::Reply;
 use api_types::BASE;
+use gofmt::glob::Glob;
 use http::StatusCode;
 use serde_json::{Map, Value, json};
 
@@ -12,15 +12,12 @@ const PREFIX: &str = "/kapacitor/v1/service-tests/";
 
 /// GET /service-tests
 pub async fn list(call: Call) -> Reply {
-    let pattern = call.param("pattern").into_owned();
-    let mut services = Vec::new();
-    for test in call.server.engine.service_tests() {
-        match glob::matches(if pattern.is_empty() { "*" } else { &pattern }, test.name) {
-            Ok(true) => services.push(item(test.name, &test.options)),
-            Ok(false) => {}
-            Err(_) => return Reply::bad_request("bad pattern: syntax error in pattern"),
-        }
-    }
+    let pattern = call.param("pattern");
+    let Ok(glob) = Glob::parse(if pattern.is_empty() { "*" } else { &pattern }) else {
+        return Reply::bad_request("bad pattern: syntax error in pattern");
+    };
+    let tests = call.server.engine.service_tests().into_iter().filter(|test| glob.matches(test.name));
+    let services: Vec<_> = tests.map(|test| item(test.name, &test.options)).collect();
 
     Reply::compact(&json!({ "link": link("self", &format!("{BASE}/service-tests")), "services": services }))
 }

@@ -4,7 +4,6 @@ pub(super) mod events;
 pub mod handlers;
 
 use crate::call::{Call, number};
-use crate::glob;
 use crate::handler_request::specs;
 use crate::json::{link, pretty_list, rfc3339};
 use crate::path;
@@ -14,6 +13,7 @@ use alerting::Topic;
 use api_types::{BASE, Event, Handler, Handlers, Topics};
 use catalog::Catalog;
 use engine::Engine;
+use gofmt::glob::Glob;
 use http::StatusCode;
 use model::{EventState, Level};
 use serde_json::{Value, json};
@@ -27,16 +27,14 @@ const EVENTS_MAX: usize = 100_000;
 /// GET /alerts/topics
 pub async fn list(call: Call) -> Result<Reply, Reply> {
     let min_level = min_level(&call)?;
-    let pattern = call.param("pattern");
+    let pattern = pattern(&call)?;
     let mut topics = Vec::new();
     for (name, topic) in call.server.engine.catalog().topics() {
-        if matches(&pattern, name)? && topic.level() >= min_level {
+        if pattern.as_ref().is_none_or(|glob| glob.matches(name)) && topic.level() >= min_level {
             topics.push(show_topic(name, topic));
         }
     }
 
-    // An invalid pattern is an error even when there is nothing to compare it with.
-    matches(&pattern, "")?;
     Ok(Reply::object(Topics { link: link("self", &own_url(&call)), topics }))
 }
 
@@ -145,15 +143,14 @@ fn event(catalog: &Catalog, name: &str, id: &str) -> Result<Reply, Reply> {
 }
 
 fn list_handlers(call: &Call, catalog: &Catalog, name: &str) -> Result<Reply, Reply> {
-    let pattern = call.param("pattern");
+    let pattern = pattern(call)?;
     let mut handlers = Vec::new();
     for spec in specs(catalog, name) {
-        if matches(&pattern, &spec.id)? {
+        if pattern.as_ref().is_none_or(|glob| glob.matches(&spec.id)) {
             handlers.push(show_handler(name, spec, Vec::new()));
         }
     }
 
-    matches(&pattern, "")?;
     let link = link("self", &own_url(call));
     Ok(Reply::object(Handlers { link, topic: name.into(), handlers: Some(handlers) }))
 }
@@ -231,9 +228,15 @@ fn min_level(call: &Call) -> Result<Level, Reply> {
     Level::parse(&given).ok_or_else(unknown)
 }
 
-fn matches(pattern: &str, name: &str) -> Result<bool, Reply> {
-    let bad = |_| Reply::bad_request("invalid pattern: syntax error in pattern");
-    if pattern.is_empty() { Ok(true) } else { glob::matches(pattern, name).map_err(bad) }
+/// Returns `None` if the request has no pattern.
+fn pattern(call: &Call) -> Result<Option<Glob>, Reply> {
+    let pattern = call.param("pattern");
+    if pattern.is_empty() {
+        return Ok(None);
+    }
+    Glob::parse(&pattern)
+        .map(Some)
+        .map_err(|_| Reply::bad_request("invalid pattern: syntax error in pattern"))
 }
 
 /// The requested URL, under Kapacitor's base.

@@ -1,6 +1,6 @@
 //! Rows of a table that apply to a class of points: a pattern such as `load/worker*`, or a tag such as `load/role=worker`.
 
-use glob::{MatchOptions, Pattern};
+use gofmt::glob::{Glob, Slash};
 use model::TagSet;
 use std::cmp::Reverse;
 
@@ -17,7 +17,8 @@ struct Class {
     row: String,
     /// The pattern is for the value of this tag, or else for a place.
     tag: Option<String>,
-    pattern: Pattern,
+    /// Only `*` is special, because the names of hosts and disks have brackets and backslashes.
+    pattern: Glob,
 }
 
 impl Classes {
@@ -31,12 +32,16 @@ impl Classes {
 
         let class = |row: &str| {
             let rest = prefixes().find_map(|prefix| row.strip_prefix(prefix))?;
-            let (tag, text) = match rest.split_once('=') {
-                Some((tag, value)) if is_special('=') => (Some(tag.to_owned()), value),
-                _ if rest.contains('*') && is_special('*') => (None, row),
+            let (tag, pattern) = match rest.split_once('=') {
+                Some((tag, value)) if is_special('=') => {
+                    (Some(tag.to_owned()), Glob::with_stars_only(value, Slash::Matches))
+                }
+                _ if rest.contains('*') && is_special('*') => {
+                    (None, Glob::with_stars_only(row, Slash::Stops))
+                }
                 _ => return None,
             };
-            Some(Class { row: row.to_owned(), tag, pattern: pattern(text)? })
+            Some(Class { row: row.to_owned(), tag, pattern })
         };
 
         let mut rows: Vec<Class> = rows.filter_map(class).collect();
@@ -47,28 +52,15 @@ impl Classes {
     /// Adds the rows that select a point to its places.
     pub fn add(&self, places: &mut Vec<String>, tags: &TagSet) {
         let Some(own) = places.get(..self.position) else { return };
-        let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
         let selects = |class: &&Class| match &class.tag {
             Some(tag) => tags.get(tag).is_some_and(|value| class.pattern.matches(value)),
-            None => own.iter().any(|place| class.pattern.matches_with(place, options)),
+            None => own.iter().any(|place| class.pattern.matches(place)),
         };
 
         let selecting: Vec<String> =
             self.rows.iter().filter(selects).map(|class| class.row.clone()).collect();
         places.splice(self.position..self.position, selecting);
     }
-}
-
-/// Only `*` is special, because the names of hosts and disks have brackets and backslashes.
-fn pattern(text: &str) -> Option<Pattern> {
-    let mut pattern = String::new();
-    for (at, part) in text.split('*').enumerate() {
-        if at > 0 && !pattern.ends_with('*') {
-            pattern.push('*');
-        }
-        pattern.push_str(&Pattern::escape(part));
-    }
-    Pattern::new(&pattern).ok()
 }
 
 #[cfg(test)]
