@@ -1,14 +1,13 @@
 //! Looks into PromQL expressions, for warnings, explanations and charts. Stores have dialects, so an expression that cannot be
 //! parsed here may still work.
 
+mod size;
+
 use promql_parser::label::Matcher;
 use promql_parser::parser::token::{T_EQLC, T_GTE, T_GTR, T_LAND, T_LSS, T_LTE, T_LUNLESS, T_NEQ};
 use promql_parser::parser::{Expr, VectorSelector};
 use promql_parser::util::{ExprVisitor, walk_expr};
 use std::convert::Infallible;
-
-/// A larger expression is not parsed, because its tree could be too deep for the stack.
-const TERMS_MAX: usize = 1000;
 
 /// The comparison with a constant that decides which series an expression returns.
 #[derive(Clone, Debug, PartialEq)]
@@ -80,8 +79,7 @@ impl Comparison {
 
 /// `None` if the expression is too large.
 fn parse(expr: &str) -> Option<Result<Expr, String>> {
-    let operators = expr.chars().filter(|char| "+-*/%^(<>=".contains(*char)).count();
-    (operators + expr.split_whitespace().count() <= TERMS_MAX).then(|| promql_parser::parser::parse(expr))
+    (!size::is_too_large(expr)).then(|| promql_parser::parser::parse(expr))
 }
 
 /// Why an expression is not valid PromQL, if that is known.
@@ -240,10 +238,10 @@ mod tests {
     #[test]
     fn an_expression_of_any_depth_is_safe() {
         assert!(syntax_error("sum(up").is_some());
-        for terms in [TERMS_MAX - 2, 100_000] {
+        for terms in [999, 1000, 100_000] {
             let expr = format!("{}a>1", "a+".repeat(terms));
             assert_eq!(syntax_error(&expr), None);
-            assert_eq!(comparison(&expr).is_some(), terms < TERMS_MAX);
+            assert_eq!(comparison(&expr).is_some(), terms < 1000);
         }
     }
 }
