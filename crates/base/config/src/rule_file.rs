@@ -1,13 +1,17 @@
 //! Reads Prometheus' rule files, and Kubernetes manifests with PrometheusRule objects.
 
-use prometheus_rules::{Group, Rule, RuleFile};
+use prometheus_rules::{FileSize, Group, Rule, RuleFile};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_saphyr::Spanned;
+use std::collections::HashMap;
 
 /// Comments that choose a file's settings, so that promtool and Prometheus still accept the file.
 const STORE_COMMENT: &str = "# farad-store:";
 const SHADOW_COMMENT: &str = "# farad-shadow:";
+
+/// The limit on keys, values, lists and mappings. An empty rule has three bytes, and takes hundreds in memory.
+const NODES_MAX: usize = 1_000_000;
 
 type PlacedGroup = Spanned<Group<Spanned<Rule>>>;
 
@@ -43,11 +47,14 @@ struct Spec {
 
 /// An error has the line and the cause.
 pub fn read(text: &str) -> Result<RuleFile, String> {
-    let mut file = settings(text)?;
-    for document in files::yaml::parse_documents::<Document>(text).map_err(|error| error.to_string())? {
-        add_document(&mut file.groups, document)?;
+    let file = settings(text)?;
+    let documents = files::yaml::parse_documents(text, NODES_MAX).map_err(|error| error.to_string())?;
+
+    let mut groups = Groups { all: Vec::new(), indexes: HashMap::new(), size: FileSize::new(&file.store) };
+    for document in documents {
+        groups.add_document(document)?;
     }
-    Ok(file)
+    Ok(RuleFile { groups: groups.all, ..file })
 }
 
 /// Whether a YAML file is meant as a rule file, even if it has errors.
@@ -92,45 +99,59 @@ fn settings(text: &str) -> Result<RuleFile, String> {
     Ok(file)
 }
 
-fn add_document(all: &mut Vec<Group>, document: Document) -> Result<(), String> {
-    if let Some(kind) = &document.kind
-        && !["PrometheusRule", "PrometheusRuleList", "List"].contains(&kind.value.as_str())
-    {
-        return Err(at(kind, format!("a {} is no PrometheusRule", kind.value)));
-    }
+/// The groups that have been read.
+struct Groups {
+    all: Vec<Group>,
+    /// The place of each name in `all`.
+    indexes: HashMap<String, usize>,
+    size: FileSize,
+}
 
-    let earlier = all.len();
-    let in_spec = document.spec.and_then(|spec| spec.groups);
-    for placed in document.groups.into_iter().chain(in_spec).flatten() {
-        check(&placed)?;
-        let repeated = at(&placed, format!("another group has the name {:?}", placed.value.name));
-        let mut group = placed.value.map_rules(|rule| rule.value);
-
-        // Names need to be unique only within an object.
-        if let Some(Metadata { namespace, name: Some(object) }) = &document.metadata
-            && all[..earlier].iter().any(|other| other.name == group.name)
+impl Groups {
+    fn add_document(&mut self, document: Document) -> Result<(), String> {
+        if let Some(kind) = &document.kind
+            && !["PrometheusRule", "PrometheusRuleList", "List"].contains(&kind.value.as_str())
         {
-            let parts: Vec<&str> =
-                namespace.iter().chain([object, &group.name]).map(String::as_str).collect();
-            group.name = parts.join(".");
+            return Err(at(kind.referenced.line(), format!("a {} is no PrometheusRule", kind.value)));
         }
 
-        if all.iter().any(|other| other.name == group.name) {
-            return Err(repeated);
+        let earlier = self.all.len();
+        let in_spec = document.spec.and_then(|spec| spec.groups);
+        for mut placed in document.groups.into_iter().chain(in_spec).flatten() {
+            let name = &mut placed.value.name;
+            // Names need to be unique only within an object.
+            if let Some(Metadata { namespace, name: Some(object) }) = &document.metadata
+                && self.indexes.get(name).is_some_and(|index| *index < earlier)
+            {
+                let parts: Vec<&str> = namespace.iter().chain([object, &*name]).map(String::as_str).collect();
+                *name = parts.join(".");
+            }
+            self.add_group(placed)?;
         }
-        all.push(group);
+
+        document.items.into_iter().flatten().try_for_each(|item| self.add_document(item))
     }
 
-    document.items.into_iter().flatten().try_for_each(|item| add_document(all, item))
+    fn add_group(&mut self, placed: PlacedGroup) -> Result<(), String> {
+        let line = placed.referenced.line();
+        let rule_lines: Vec<u64> = placed.value.rules.iter().map(|rule| rule.referenced.line()).collect();
+        let group = placed.value.map_rules(|rule| rule.value);
+
+        self.size.add(&group).and_then(|()| group.check()).map_err(|why| at(line, why))?;
+        for (rule, line) in group.rules.iter().zip(rule_lines) {
+            rule.check().map_err(|why| at(line, why))?;
+        }
+
+        if self.indexes.insert(group.name.clone(), self.all.len()).is_some() {
+            return Err(at(line, format!("another group has the name {:?}", group.name)));
+        }
+        self.all.push(group);
+        Ok(())
+    }
 }
 
-fn check(group: &PlacedGroup) -> Result<(), String> {
-    group.value.check().map_err(|why| at(group, why))?;
-    group.value.rules.iter().try_for_each(|rule| rule.value.check().map_err(|why| at(rule, why)))
-}
-
-fn at<T>(placed: &Spanned<T>, why: String) -> String {
-    format!("line {}: {why}", placed.referenced.line())
+fn at(line: u64, why: String) -> String {
+    format!("line {line}: {why}")
 }
 
 #[cfg(test)]
@@ -192,6 +213,19 @@ mod tests {
     fn settings_survive_in_comments() {
         let file = RuleFile { store: "thanos".to_owned(), shadow: true, ..read(RULE).unwrap() };
         assert_eq!(read(&format!("{}{RULE}", header(&file))), Ok(file));
+    }
+
+    #[test]
+    fn the_limits_of_a_file_count_all_its_documents_and_aliases() {
+        let groups = |numbers: std::ops::Range<usize>| {
+            format!("groups:\n{}", numbers.map(|number| format!("- name: g{number}\n")).collect::<String>())
+        };
+        let error = read(&format!("{}---\n{}", groups(0..3000), groups(3000..5002))).unwrap_err();
+        assert_eq!(error, "line 5004: the file has more than 5000 groups: split it");
+
+        let aliases: String = (0..90).map(|number| format!("      a{number}: *long\n")).collect();
+        let text = format!("{RULE}    annotations:\n      a: &long {}\n{aliases}", "x".repeat(200_000));
+        assert!(read(&text).unwrap_err().contains("more than 16 MiB"));
     }
 
     #[test]

@@ -8,12 +8,16 @@ use serde_saphyr::{Error, MessageFormatter, NonFiniteFloatPolicy, Options, UserM
 use std::fmt;
 
 fn options() -> Options {
+    options_for(usize::MAX)
+}
+
+fn options_for(nodes_max: usize) -> Options {
     serde_saphyr::options! {
         // A number with a leading zero is octal, such as the mode of a file.
         legacy_octal_numbers: true,
         non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         // Callers limit the length of the text. The limits on nesting and aliases remain.
-        budget: serde_saphyr::budget! { max_nodes: usize::MAX, max_events: usize::MAX },
+        budget: serde_saphyr::budget! { max_nodes: nodes_max, max_events: usize::MAX },
     }
 }
 
@@ -21,9 +25,10 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|error| explain(text, &error))
 }
 
-/// Parses each document of a text, except for empty ones.
-pub fn parse_documents<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, SyntaxError> {
-    serde_saphyr::from_multiple_with_options(text, options()).map_err(|error| explain(text, &error))
+/// Parses each document of a text, except for empty ones. `nodes_max` limits their keys, values, lists and mappings.
+pub fn parse_documents<T: DeserializeOwned>(text: &str, nodes_max: usize) -> Result<Vec<T>, SyntaxError> {
+    serde_saphyr::from_multiple_with_options(text, options_for(nodes_max))
+        .map_err(|error| explain(text, &error))
 }
 
 /// Templating tools end a file with `---`, which begins an empty second document.
@@ -183,6 +188,14 @@ mod tests {
     #[test]
     fn numbers_are_those_of_kapacitor() {
         assert_eq!(parse::<Vec<u32>>("[0644, 10, 0x10]"), Ok(vec![0o644, 10, 16]));
+    }
+
+    #[test]
+    fn the_limit_on_nodes_holds_for_all_documents_together() {
+        let text = "[1, 2]\n---\n[3]\n";
+        assert_eq!(parse_documents::<Vec<u32>>(text, 5), Ok(vec![vec![1, 2], vec![3]]));
+        let error = parse_documents::<Vec<u32>>(text, 4).expect_err("five nodes").to_string();
+        assert!(error.contains("too large"), "{error}");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::duration::Duration;
 use crate::templates;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The groups of one file, and how they run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -137,19 +137,6 @@ fn strings<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, Strin
 
 fn ignore<'de, D: Deserializer<'de>>(input: D) -> Result<(), D::Error> {
     IgnoredAny::deserialize(input).map(drop)
-}
-
-impl RuleFile {
-    pub fn check(&self) -> Result<(), String> {
-        let mut names = BTreeSet::new();
-        for group in &self.groups {
-            if !names.insert(&group.name) {
-                return Err(format!("two groups have the name {:?}", group.name));
-            }
-            group.check_with_rules().map_err(|why| format!("group {:?}: {why}", group.name))?;
-        }
-        Ok(())
-    }
 }
 
 impl<R> Group<R> {

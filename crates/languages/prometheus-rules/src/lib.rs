@@ -3,12 +3,14 @@
 
 mod alert_id;
 pub mod duration;
+mod file_check;
 mod group;
 pub mod results;
 mod task;
 pub mod templates;
 
 pub use alert_id::alert_id;
+pub use file_check::FileSize;
 pub use group::{Group, PartialResponse, Rule, RuleFile, RuleKey};
 pub use task::{GroupTask, Rules};
 
