@@ -7,8 +7,8 @@ pub use route_labels::{LabelTemplates, RouteLabels};
 
 use crate::{Notification, RoutedAlert};
 use alert_types::notification::Urgency;
-use functions::Arenas;
 use model::{Level, TagSet, Time};
+use prometheus_rules::templates::Patterns;
 use route_labels::Resolver;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -71,7 +71,7 @@ pub struct Data {
     external_url: String,
     page_url: String,
     now: Time,
-    arenas: Arenas,
+    patterns: Patterns,
 }
 
 impl Data {
@@ -105,7 +105,7 @@ impl Data {
             external_url: external_url.to_owned(),
             page_url: String::new(),
             now: notification.time,
-            arenas: Arenas::default(),
+            patterns: Patterns::default(),
         }
     }
 
@@ -264,7 +264,8 @@ impl Map for Labels {
     }
 
     fn get(&self, key: &str) -> Option<Value<'_>> {
-        self.0.iter().find(|pair| pair.0 == key).map(|pair| Value::from(pair.1.as_str()))
+        let index = self.0.binary_search_by(|pair| pair.0.as_str().cmp(key)).ok()?;
+        Some(Value::from(self.0[index].1.as_str()))
     }
 
     fn entry(&self, index: usize) -> Option<(&str, Value<'_>)> {

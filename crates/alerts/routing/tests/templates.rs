@@ -124,3 +124,42 @@ fn invalid_arguments_fail_a_template() {
         assert!(error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn no_function_gets_around_the_limits() {
+    let library = std::sync::Arc::new(library());
+    let mut group = notification();
+    group.labels = model::TagSet::new([("long", "x".repeat(60_000).as_str())]);
+    let data = Data::new(&group, "");
+
+    let limits = template::Limits { output_bytes: 100_000, steps: 50_000 };
+    let many = format!("{{{{ $many := stringSlice{} }}}}", r#" "a""#.repeat(1000));
+    let nested = "{{ $list := list }}{{ range 60 }}{{ $list = list $list $list }}{{ end }}";
+    for (setup, action) in [
+        (many.as_str(), "join $.GroupLabels.long $many"),
+        (many.as_str(), "$many.Join $.GroupLabels.long"),
+        ("", r#"reReplaceAll "x" $.GroupLabels.long $.GroupLabels.long"#),
+        ("", "$.GroupLabels.SortedPairs"),
+        ("", "$.GroupLabels.Values"),
+        ("", "$.GroupLabels.Remove stringSlice"),
+        ("", "dict $.GroupLabels.long 1"),
+        (nested, "toJson $list"),
+        (nested, "print $list"),
+    ] {
+        let source = format!("{setup}{{{{ range 100 }}}}{{{{ $x := {action} }}}}{{{{ end }}}}");
+        let template = Template::with_library(&source, "text", &library).expect(action).with_limits(limits);
+        assert!(matches!(template.render_marked(&data), Err(template::Error::Limit { .. })), "{action}");
+    }
+}
+
+#[test]
+fn the_default_templates_and_patterns_fit_a_large_group() {
+    let mut group = notification();
+    group.alerts = vec![group.alerts[0].clone(); 10_000];
+    let source = r#"{{ template "__text_alert_list" .Alerts }}
+        {{ range .Alerts }}{{ reReplaceAll "(.+)-is-down" "<$1>" .Annotations.summary }}{{ end }}"#;
+    let template = Template::with_library(source, "text", &std::sync::Arc::new(library())).unwrap();
+
+    let text = template.render_marked(&Data::new(&group, "")).unwrap();
+    assert_eq!(text.text().matches("<a>").count(), 10_000);
+}

@@ -2,15 +2,17 @@
 
 mod functions;
 mod humanize;
+mod patterns;
 #[cfg(test)]
 mod tests;
 pub mod title;
 
 pub use functions::{Tab, WRONG_ARGUMENTS, call_shared, link, text};
+pub use patterns::{Pattern, Patterns};
 
 use crate::results::Sample;
 use model::{TagSet, Time};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use template::{Element, Extension, Library, Limits, Map, Object, Slot, Template, Value};
@@ -21,6 +23,12 @@ const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLab
 /// The limit on one expanded text.
 const TEXT_BYTES_MAX: usize = 64 << 10;
 
+/// The limit on the steps for the annotations of all alerts of a rule in one evaluation, and also on those for their labels.
+const RULE_STEPS_MAX: u64 = 20_000_000;
+
+/// Each template keeps this much of its alert's name, for errors.
+const NAME_BYTES_MAX: usize = 256;
+
 /// What the templates of one evaluation share.
 #[derive(Default)]
 pub struct Context {
@@ -30,6 +38,7 @@ pub struct Context {
     /// The results of the function `query`, by expression.
     queries: BTreeMap<String, Result<Vec<QuerySample>, String>>,
     missing_queries: RefCell<BTreeSet<String>>,
+    patterns: Patterns,
 }
 
 impl Context {
@@ -74,6 +83,7 @@ impl Text<'_> {
 
         let library = Arc::new(Library::new(functions::NAMES));
         let limits = Limits { output_bytes: TEXT_BYTES_MAX, ..Limits::default() };
+        let alert = &alert[..alert.floor_char_boundary(NAME_BYTES_MAX)];
         match Template::with_library(&format!("{VARIABLES}{text}"), &format!("__alert_{alert}"), &library) {
             Ok(template) => Text::Template(Box::new(template.with_limits(limits))),
             Err(error) => Text::Invalid(error.to_string()),
@@ -81,13 +91,17 @@ impl Text<'_> {
     }
 
     /// A failure becomes the text, so that the alert still fires.
-    fn expand(&self, data: &RuleData<'_>) -> String {
+    fn expand(&self, data: &RuleData<'_>, steps_left: &Cell<u64>) -> String {
         let why = match self {
             Text::Plain(text) => return (*text).to_owned(),
             Text::Template(template) => {
                 let mut text = String::new();
-                match template.render(data, &mut text) {
+                let mut steps = steps_left.get();
+                let rendered = template.render_within(data, &mut text, &mut steps);
+                steps_left.set(steps);
+                match rendered {
                     Ok(()) => return text,
+                    Err(_) if steps == 0 => "it takes too many steps for this many alerts".to_owned(),
                     Err(error) => error.to_string(),
                 }
             }
@@ -97,17 +111,33 @@ impl Text<'_> {
     }
 }
 
-/// The labels or the annotations of a rule, by name.
-pub(crate) struct Expander<'a>(Vec<(&'a str, Text<'a>)>);
+/// The labels or the annotations of a rule, for one evaluation.
+pub(crate) struct Expander<'a>(Vec<Entry<'a>>);
+
+struct Entry<'a> {
+    name: &'a str,
+    text: Text<'a>,
+    /// Each template has its own share of the steps, so that a costly one cannot spoil the others.
+    steps_left: Cell<u64>,
+}
 
 impl<'a> Expander<'a> {
     pub fn new(alert: &str, texts: impl IntoIterator<Item = (&'a str, &'a str)>) -> Expander<'a> {
-        Expander(texts.into_iter().map(|(name, text)| (name, Text::parse(text, alert))).collect())
+        let texts: Vec<(&str, &str)> = texts.into_iter().collect();
+        let templates = texts.iter().filter(|(_, text)| !is_plain(text)).count();
+        let share = RULE_STEPS_MAX / templates.max(1) as u64;
+
+        let entries = texts.into_iter().map(|(name, text)| Entry {
+            name,
+            text: Text::parse(text, alert),
+            steps_left: Cell::new(share),
+        });
+        Expander(entries.collect())
     }
 
     pub fn expand(&self, sample: &Sample, context: &Context) -> BTreeMap<&'a str, String> {
         let data = RuleData { series: QuerySample::of(sample), context };
-        self.0.iter().map(|(name, text)| (*name, text.expand(&data))).collect()
+        self.0.iter().map(|entry| (entry.name, entry.text.expand(&data, &entry.steps_left))).collect()
     }
 }
 
@@ -173,31 +203,55 @@ impl Object for QuerySample {
     }
 }
 
-struct Labels(TagSet);
+/// A `TagSet` can only be read from its start, and a step of a template must take little time however many labels there are.
+enum Labels {
+    Few(TagSet),
+    Many(Vec<(String, String)>),
+}
 
 impl Default for Labels {
     fn default() -> Labels {
-        Labels(TagSet::empty())
+        Labels::Few(TagSet::empty())
     }
 }
 
 impl Labels {
+    const FEW_MAX: usize = 64;
+
     fn of(labels: &TagSet) -> Labels {
-        Labels(labels.clone())
+        if labels.len() <= Labels::FEW_MAX {
+            return Labels::Few(labels.clone());
+        }
+        Labels::Many(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 }
 
 impl Map for Labels {
     fn len(&self) -> usize {
-        self.0.len()
+        match self {
+            Labels::Few(tags) => tags.len(),
+            Labels::Many(pairs) => pairs.len(),
+        }
     }
 
     fn get(&self, key: &str) -> Option<Value<'_>> {
-        self.0.get(key).map(Value::from)
+        match self {
+            Labels::Few(tags) => tags.get(key).map(Value::from),
+            Labels::Many(pairs) => {
+                let index = pairs.binary_search_by(|(name, _)| name.as_str().cmp(key)).ok()?;
+                Some(Value::from(pairs[index].1.as_str()))
+            }
+        }
     }
 
     fn entry(&self, index: usize) -> Option<(&str, Value<'_>)> {
-        self.0.iter().nth(index).map(|(name, value)| (name, Value::from(value)))
+        let (name, value) = match self {
+            Labels::Few(tags) => tags.iter().nth(index)?,
+            Labels::Many(pairs) => {
+                pairs.as_slice().get(index).map(|(name, value)| (name.as_str(), value.as_str()))?
+            }
+        };
+        Some((name, Value::from(value)))
     }
 
     fn element(&self) -> Element {

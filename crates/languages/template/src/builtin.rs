@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use crate::budget::{BYTES_PER_STEP, Budget, Exceeded};
 use crate::compare;
 use crate::format;
 use crate::function::Function;
@@ -11,11 +12,61 @@ use crate::value::{Content, Element, Value};
 
 type Outcome<'a> = Result<Value<'a>, String>;
 
-/// Calls a function whose number of arguments is already checked. `printf` stops after `max` bytes.
+/// Charges for what a function will read of its arguments, before it is called.
+pub(crate) fn charge_arguments(
+    function: Function,
+    args: &[Value<'_>],
+    budget: &Budget,
+) -> Result<(), Exceeded> {
+    match (function, args) {
+        (Function::Len | Function::Not | Function::Slice, _) => return Ok(()),
+        (Function::Index, [_, keys @ ..]) => return charge_strings(keys, budget),
+        (Function::Printf, [layout, operands @ ..]) => {
+            charge_printf(layout.text().unwrap_or_default(), operands, budget)?;
+        }
+        (
+            Function::Print
+            | Function::Println
+            | Function::Html
+            | Function::Js
+            | Function::UrlQuery
+            | Function::Raw
+            | Function::EvalArgs
+            | Function::Escape(_),
+            _,
+        ) => {
+            budget.charge_printing(args)?;
+        }
+        _ => {}
+    }
+    charge_strings(args, budget)
+}
+
+/// Charges for reading the borrowed strings among the arguments. An owned one was charged for when it was made or copied.
+pub(crate) fn charge_strings(args: &[Value<'_>], budget: &Budget) -> Result<(), Exceeded> {
+    let length = |arg: &Value<'_>| match arg {
+        Value::Str(Cow::Borrowed(text)) | Value::Safe(_, Cow::Borrowed(text)) => text.len(),
+        _ => 0,
+    };
+    budget.charge_bytes(args.iter().map(length).sum())
+}
+
+/// A string may be of any length, because a precision can cut it.
+fn charge_printf(layout: &str, operands: &[Value<'_>], budget: &Budget) -> Result<(), Exceeded> {
+    let mut bytes = 0;
+    for operand in operands.iter().filter(|operand| operand.text().is_none()) {
+        bytes += budget.charge_printing(std::slice::from_ref(operand))?;
+    }
+
+    // Each index, as in `%.0[1]v`, can format an operand again without any output.
+    budget.charge_bytes(layout.matches('[').count().saturating_mul(bytes))
+}
+
+/// Calls a function whose number of arguments is already checked.
 ///
 /// The evaluator handles `and`, `or`, `call` and `slice` itself. The first two may leave arguments
 /// unevaluated, and the last two depend on the origin of an argument.
-pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: usize) -> Outcome<'a> {
+pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, budget: &Budget) -> Outcome<'a> {
     let (first, rest) = match args.split_first() {
         Some((first, rest)) => (first, rest),
         None => (&Value::Nil, args),
@@ -29,7 +80,9 @@ pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: 
         Function::Not => Value::Bool(!first.truth()),
         Function::Print => Value::owned(format::print(args)),
         Function::Println => Value::owned(format::println(args)),
-        Function::Printf => Value::owned(format::printf(first.text().unwrap_or_default(), rest, max)),
+        Function::Printf => {
+            Value::owned(format::printf(first.text().unwrap_or_default(), rest, budget.limits().output_bytes))
+        }
         Function::Html => Value::owned(text::html(&text::join(args))),
         Function::Js => Value::owned(text::js(&text::join(args))),
         Function::UrlQuery => Value::owned(gofmt::url::query_escape(&text::join(args))),
@@ -40,19 +93,22 @@ pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: 
         Function::Le => Value::Bool(compare::le(first, second)?),
         Function::Gt => Value::Bool(!compare::le(first, second)?),
         Function::Ge => Value::Bool(!compare::lt(first, second)?),
-        Function::Json => json_text(first, "\n", html),
-        Function::JsonCompact => json_text(first, "", html),
+        Function::Json => json_text(first, "\n", html, budget),
+        Function::JsonCompact => json_text(first, "", html, budget),
         Function::EvalArgs => Value::owned(format::print(args)),
         Function::Escape(escaper) => Value::owned(escaper.apply(args)),
     })
 }
 
 /// Kapacitor ignores errors of the encoder, which then outputs nothing.
-fn json_text<'a>(value: &Value<'a>, end: &str, html: bool) -> Value<'a> {
+fn json_text<'a>(value: &Value<'a>, end: &str, html: bool, budget: &Budget) -> Value<'a> {
     let mut out = String::new();
     match json::encode(&mut out, value) {
         Ok(()) => out.push_str(end),
-        Err(_) => out.clear(),
+        Err(_) => {
+            budget.add(out.len() / BYTES_PER_STEP);
+            out = String::new();
+        }
     }
     if html { Value::Safe(Content::Js, Cow::Owned(out)) } else { Value::owned(out) }
 }

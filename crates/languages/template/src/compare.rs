@@ -40,6 +40,9 @@ fn float(value: &Value<'_>) -> f64 {
 /// Structs that nest deeper count as different, because data that deep is a loop.
 const DEPTH_MAX: usize = 64;
 
+/// An error quotes about this much of a value.
+const QUOTED_BYTES_MAX: usize = 4 << 10;
+
 const BAD_TYPE: &str = "invalid type for comparison";
 
 fn integers(first: Kind, second: Kind) -> bool {
@@ -146,7 +149,7 @@ fn incompatible(first: &Value<'_>, second: &Value<'_>) -> String {
 }
 
 fn text_of(value: &Value<'_>) -> String {
-    format::printf("%s", std::slice::from_ref(value), usize::MAX)
+    format::printf("%s", std::slice::from_ref(value), QUOTED_BYTES_MAX)
 }
 
 fn same_kind(second: &Value<'_>) -> String {
@@ -156,7 +159,7 @@ fn same_kind(second: &Value<'_>) -> String {
 
 fn other_kind(first: &Value<'_>, second: &Value<'_>) -> String {
     let left = text_of(first);
-    let right = format::print(std::slice::from_ref(second));
+    let right = format::printf("%v", std::slice::from_ref(second), QUOTED_BYTES_MAX);
     format!("non-comparable types {left}: {}, {}: {right}", first.type_name(), second.type_name())
 }
 

@@ -1,6 +1,7 @@
 //! Evaluates operands: fields, variables, chains and calls.
 
 use crate::ast::{Arg, Command, Number};
+use crate::budget::Exceeded;
 use crate::builtin;
 use crate::exec::{At, Run, State};
 use crate::function::Function;
@@ -81,20 +82,9 @@ impl<'r> State<'r, '_> {
                     Some((name, fields)) => (name.as_str(), fields),
                     None => ("", &[][..]),
                 };
-                let found = self.vars.iter().rposition(|var| var.name == name);
-                let Some(index) = found else {
-                    return self.fail(format_args!("undefined variable: {name}"));
-                };
-
-                self.charge((self.vars.len() - index) / 64)?;
-                // The value is taken out while it is copied, because copying needs `self` to count
-                // the work.
-                let value = std::mem::replace(&mut self.vars[index].value, Value::Nil);
-                let copy = self.copy(&value);
-                self.vars[index].value = value;
-
-                let boxed = self.vars[index].boxed;
-                let value = copy?;
+                let var = &self.vars[self.find_var(name)?];
+                let boxed = var.boxed;
+                let value = self.copy(&var.value)?;
                 if fields.is_empty() {
                     self.not_a_function(arg, &given)?;
                     self.boxed = boxed;
@@ -125,6 +115,9 @@ impl<'r> State<'r, '_> {
         let Some((last, path)) = idents.split_last() else {
             return Ok(receiver);
         };
+        // The step of the operand covers the usual few short names.
+        self.charge_bytes(idents.iter().map(|ident| ident.len() + 8).sum())?;
+
         for ident in path {
             let next = self.field(dot, ident, arg, NONE, &receiver, boxed)?;
             boxed = is_entry(&receiver, ident);
@@ -150,8 +143,13 @@ impl<'r> State<'r, '_> {
         {
             let (mut values, _) = self.arguments(dot, Function::Call, &given)?;
             values.insert(0, receiver.clone());
+            self.afford(builtin::charge_strings(&values, self.budget))?;
             let result = extension.call_method(name, &values, built);
-            return result.or_else(|why| self.fail(format_args!("error calling {name}: {why}")));
+            self.afford(self.budget.check())?;
+
+            let value = result.or_else(|why| self.fail(format_args!("error calling {name}: {why}")))?;
+            self.charge_result(&value)?;
+            return Ok(value);
         }
 
         match receiver {
@@ -231,9 +229,10 @@ impl<'r> State<'r, '_> {
             values.push(self.validate(last, *parameter, false)?);
         }
 
+        self.afford(builtin::charge_strings(&values, self.budget))?;
         match (method.call)(receiver, &values) {
             Some(Value::Time(time)) => Ok(Value::Time(method::in_zone(name, time, self.zone))),
-            Some(value) => Ok(value),
+            Some(value) => self.charge_result(&value).map(|()| value),
             None => {
                 self.at = At::Arg(arg);
                 self.fail(format_args!("error calling {name}: result out of range"))
@@ -275,6 +274,7 @@ impl<'r> State<'r, '_> {
         }
 
         let (values, boxed) = self.arguments(dot, function, &given)?;
+        self.afford(builtin::charge_arguments(function, &values, self.budget))?;
         let result = match function {
             Function::Call => {
                 self.at = node;
@@ -288,33 +288,40 @@ impl<'r> State<'r, '_> {
                 Some((extension, built)) => extension.call(name, &values, built),
                 None => Err("the data does not provide it".into()),
             },
-            _ => builtin::call(function, &values, self.html, self.limits.output_bytes),
+            _ => builtin::call(function, &values, self.html, self.budget),
         };
+        self.afford(self.budget.check())?;
 
-        match result {
-            Ok(value) => {
-                self.charge_text(value.text().map_or(0, str::len))?;
-                if let (Function::Extended(_), Value::List(built)) = (function, &value) {
-                    // A list stays in memory until the end of the rendering.
-                    self.charge(built.len() / 2)?;
-                }
-
-                if let (Some(marker), Some(text)) = (&mut self.marker, value.text()) {
-                    marker.called(function, given.args.first(), &values, text);
-                }
-
-                if let (Some(marker), Function::Extended(name), Some((extension, _))) =
-                    (&mut self.marker, function, self.extension)
-                {
-                    marker.extension_called(extension, name, given.args, &values, &value);
-                }
-                Ok(value)
-            }
+        let value = match result {
+            Ok(value) => value,
             Err(message) => {
                 self.at = node;
-                self.fail(format_args!("error calling {}: {message}", function.name()))
+                return self.fail(format_args!("error calling {}: {message}", function.name()));
             }
+        };
+        self.charge_result(&value)?;
+
+        let marked = self.mark(function, given.args, &values, &value);
+        self.afford(marked)?;
+        Ok(value)
+    }
+
+    /// Notes the origins of a call's result, if the caller has asked for them.
+    fn mark(
+        &mut self,
+        function: Function,
+        written: &[Arg],
+        values: &[Value<'r>],
+        result: &Value<'r>,
+    ) -> Result<(), Exceeded> {
+        let Some(marker) = &mut self.marker else { return Ok(()) };
+        if let Some(text) = result.text() {
+            marker.called(function, written.first(), values, text, self.budget)?;
         }
+        if let (Function::Extended(name), Some((extension, _))) = (function, self.extension) {
+            marker.extension_called(extension, name, written, values, result, self.budget)?;
+        }
+        self.budget.check()
     }
 
     /// Evaluates the arguments of a call. Also returns the position of the first argument that came
@@ -414,6 +421,7 @@ impl<'r> State<'r, '_> {
     /// Chooses the type of a number where the context does not require one.
     fn constant(&self, number: &Number) -> Run<Value<'r>> {
         let text = &number.text;
+        self.charge_bytes(text.len())?;
         let unsigned = text.trim_start_matches(['+', '-']);
         let hex = (unsigned.starts_with("0x") || unsigned.starts_with("0X"))
             && text.starts_with('0')

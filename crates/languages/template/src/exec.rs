@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use jiff::tz::TimeZone;
 
 use crate::ast::{Action, Arg, Branch, Call, Command, Node, Pipe, Pos, Tree};
+use crate::budget::{BYTES_PER_STEP, Budget, Exceeded};
 use crate::collections::Collections;
 use crate::error::Error;
 use crate::format;
 use crate::library::{Extension, Library};
 use crate::marked::{MarkedText, Marker, Origin};
-use crate::template::Limits;
 use crate::value::Value;
 
 /// Limits the depth of nested blocks, calls, pipelines and arguments together. Go allows 100000
@@ -69,8 +69,7 @@ pub(crate) struct State<'r, 'o> {
     pub zone: Option<&'r TimeZone>,
     /// The length of `out` at which rendering stops.
     pub out_max: usize,
-    pub limits: Limits,
-    pub steps: u64,
+    pub budget: &'r Budget,
     pub depth: usize,
     pub at: At<'r>,
     /// Dot came out of an `interface {}` list or map, so Go's errors call it an interface.
@@ -119,27 +118,37 @@ impl<'r> State<'r, '_> {
         Err(Box::new(Error::Limit { name: self.name.to_owned(), limit }))
     }
 
-    /// Counts work. Callers charge one step for each node and each 64 bytes of text.
-    pub fn charge(&mut self, steps: usize) -> Run<()> {
-        self.steps = self.steps.saturating_add(steps as u64);
-        if self.steps > self.limits.steps {
-            return self.limit(format!("{} steps", self.limits.steps));
-        }
-        Ok(())
+    /// Turns a refusal of the budget into the error of the rendering.
+    pub fn afford<T>(&self, charged: Result<T, Exceeded>) -> Run<T> {
+        charged.or_else(|exceeded| self.limit(exceeded.to_string()))
     }
 
-    /// Counts an intermediate text, which may not be larger than the whole output.
-    pub fn charge_text(&mut self, bytes: usize) -> Run<()> {
-        if bytes > self.limits.output_bytes {
-            return self.limit(format!("{} bytes of text", self.limits.output_bytes));
-        }
-        self.charge(bytes / 64)
+    pub fn charge(&self, steps: usize) -> Run<()> {
+        self.afford(self.budget.charge(steps))
+    }
+
+    pub fn charge_bytes(&self, bytes: usize) -> Run<()> {
+        self.afford(self.budget.charge_bytes(bytes))
+    }
+
+    /// Counts the string that a call has returned.
+    pub fn charge_result(&self, value: &Value<'_>) -> Run<()> {
+        self.afford(self.budget.charge_text(value.text().map_or(0, str::len)))
+    }
+
+    /// Returns the index of the innermost variable with a name.
+    pub fn find_var(&self, name: &str) -> Run<usize> {
+        let Some(index) = self.vars.iter().rposition(|var| var.name == name) else {
+            return self.fail(format_args!("undefined variable: {name}"));
+        };
+        self.charge(search_steps(self.vars.len() - index, name))?;
+        Ok(index)
     }
 
     /// Clones a value. Borrowed text is free, owned text is counted.
-    pub fn copy(&mut self, value: &Value<'r>) -> Run<Value<'r>> {
+    pub fn copy(&self, value: &Value<'r>) -> Run<Value<'r>> {
         if let Value::Str(Cow::Owned(text)) | Value::Safe(_, Cow::Owned(text)) = value {
-            self.charge(text.len() / 64)?;
+            self.charge_bytes(text.len())?;
         }
         Ok(value.clone())
     }
@@ -156,7 +165,7 @@ impl<'r> State<'r, '_> {
 
     pub fn write(&mut self, text: &str) -> Run<()> {
         if self.out.len() + text.len() > self.out_max {
-            return self.limit(format!("{} bytes of output", self.limits.output_bytes));
+            return self.limit(format!("{} bytes of output", self.budget.limits().output_bytes));
         }
         self.out.push_str(text);
         Ok(())
@@ -211,8 +220,10 @@ impl<'r> State<'r, '_> {
             Value::Nil => self.write("<no value>"),
             Value::Str(text) | Value::Safe(_, text) => self.write(text),
             value => {
-                let text = format::print(std::slice::from_ref(value));
-                self.charge_text(text.len())?;
+                let values = std::slice::from_ref(value);
+                self.afford(self.budget.charge_printing(values))?;
+                let text = format::print(values);
+                self.afford(self.budget.charge_text(text.len()))?;
                 self.write(&text)
             }
         }
@@ -330,27 +341,23 @@ impl<'r> State<'r, '_> {
     }
 
     fn set_var(&mut self, name: &str, value: Value<'r>, boxed: bool) -> Run<()> {
-        match self.vars.iter_mut().rev().find(|var| var.name == name) {
-            Some(var) => {
-                var.value = value;
-                var.boxed = boxed;
-                Ok(())
-            }
-            None => self.fail(format_args!("undefined variable: {name}")),
-        }
+        let index = self.find_var(name)?;
+        self.vars[index].value = value;
+        self.vars[index].boxed = boxed;
+        Ok(())
     }
 
     fn call_template(&mut self, dot: &Value<'r>, call: &'r Call) -> Run<()> {
         let trees = self.trees;
-        self.charge(trees.len() / 64)?;
         let file = (self.source, self.name);
         let shared = self.library.into_iter().flat_map(Library::trees);
         let shared = shared.map(|(file, tree)| ((file.source.as_str(), file.name.as_str()), tree));
-        let mut all = trees.iter().map(|tree| (file, tree)).chain(shared);
-        let Some((called_file, tree)) = all.find(|(_, tree)| tree.name == call.name) else {
+        let mut all = trees.iter().map(|tree| (file, tree)).chain(shared).enumerate();
+        let Some((skipped, (called_file, tree))) = all.find(|(_, (_, tree))| tree.name == call.name) else {
             let name = gofmt::quote(&call.name);
             return self.fail(format_args!("template {name} not defined"));
         };
+        self.charge(search_steps(skipped + 1, &call.name))?;
 
         let data = match &call.pipe {
             Some(pipe) => self.pipeline(dot, pipe)?,
@@ -385,7 +392,8 @@ impl<'r> State<'r, '_> {
         if let (Some(marker), [command]) = (&mut self.marker, &*pipe.cmds)
             && let [Arg::Str { text, .. }] = &*command.args
         {
-            marker.produced(MarkedText::new(Origin::Author, text));
+            marker.produced(MarkedText::new(Origin::Author, text), self.budget);
+            self.charge_bytes(text.len())?;
         }
 
         for name in &pipe.decl {
@@ -400,6 +408,11 @@ impl<'r> State<'r, '_> {
         self.boxed = false;
         Ok(value)
     }
+}
+
+/// The cost of comparing a name with `count` others.
+fn search_steps(count: usize, name: &str) -> usize {
+    count / 64 + count * (name.len() / BYTES_PER_STEP)
 }
 
 /// Returns the line, from 1, and the column in bytes, from 0.

@@ -30,6 +30,7 @@
 
 mod address;
 mod ast;
+mod budget;
 mod builtin;
 mod collections;
 mod compare;
@@ -55,13 +56,14 @@ mod text;
 mod time;
 mod value;
 
+pub use budget::{Budget, Exceeded, Limits};
 pub use collections::Collections;
 pub use error::Error;
 pub use format::print;
 pub use jiff::tz::TimeZone;
 pub use library::{Extension, Library};
 pub use marked::{MarkedText, Origin};
-pub use template::{Limits, Template};
+pub use template::Template;
 pub use time::Time;
 pub use value::{
     AnyMap, Content, Element, JsonOutcome, LEVEL, List, MONTH, Map, NamedInt, Object, Slot, Span, TextMap,

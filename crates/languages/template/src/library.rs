@@ -10,6 +10,8 @@ use crate::value::Value;
 
 /// The functions and methods of a [`Library`]. The root object of a rendering provides them. As with Go's option
 /// `missingkey=zero`, a key that a map of strings lacks is empty.
+///
+/// A function that looks into a list or map, or that can amplify its arguments, first charges [`Collections::budget`].
 pub trait Extension {
     fn call<'a>(
         &'a self,

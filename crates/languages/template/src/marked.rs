@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use crate::ast::Arg;
+use crate::budget::{Budget, Exceeded};
 use crate::function::Function;
 use crate::library::Extension;
 use crate::value::Value;
@@ -48,12 +49,20 @@ impl MarkedText {
 
     /// Appends the bytes `range` of another text, with their origins.
     pub fn push_part(&mut self, other: &MarkedText, range: Range<usize>) {
-        let mut start = 0;
-        for (origin, text) in other.parts() {
-            let clamp = |offset: usize| offset.saturating_sub(start).min(text.len());
-            self.push(origin, &text[clamp(range.start)..clamp(range.end)]);
-            start += text.len();
+        let first = other.values.partition_point(|(part, _)| part.end <= range.start);
+        let mut end = range.start;
+        for (part, origin) in other.values[first..].iter().take_while(|(part, _)| part.start < range.end) {
+            let start = part.start.max(range.start);
+            self.push(Origin::Author, &other.text[end..start]);
+            end = part.end.min(range.end);
+            self.push(*origin, &other.text[start..end]);
         }
+        self.push(Origin::Author, &other.text[end..range.end]);
+    }
+
+    /// The steps for a copy of its origins.
+    fn origin_steps(&self) -> usize {
+        self.values.len() / 2
     }
 
     pub fn text(&self) -> &str {
@@ -139,6 +148,9 @@ pub(crate) struct Marker {
 /// Results that are remembered. A loop may produce any number, and the latest ones are those that get printed.
 const KNOWN_MAX: usize = 64;
 
+/// A longer result of a function is all value, because its origins could take many times its memory.
+const MIXED_BYTES_MAX: usize = 1 << 20;
+
 impl Marker {
     pub fn new(given: &[(&str, MarkedText)]) -> Marker {
         let given = given.iter().filter(|(text, marked)| *text == marked.text);
@@ -152,7 +164,8 @@ impl Marker {
     }
 
     /// Notes the origin of a result that may be printed later.
-    pub fn produced(&mut self, result: MarkedText) {
+    pub fn produced(&mut self, result: MarkedText, budget: &Budget) {
+        budget.add(result.origin_steps());
         self.known.retain(|known| known.text != result.text);
         if self.known.len() == KNOWN_MAX {
             self.known.remove(0);
@@ -161,16 +174,25 @@ impl Marker {
     }
 
     /// Notes the result of a function. `first` is its first argument as written.
-    pub fn called(&mut self, function: Function, first: Option<&Arg>, arguments: &[Value<'_>], result: &str) {
-        match (function, first) {
-            (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => {
-                self.produced(MarkedText::new(Origin::Author, result))
+    pub fn called(
+        &mut self,
+        function: Function,
+        first: Option<&Arg>,
+        arguments: &[Value<'_>],
+        result: &str,
+        budget: &Budget,
+    ) -> Result<(), Exceeded> {
+        let origin = match (function, first) {
+            (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => Origin::Author,
+            (Function::Extended("toJson"), _) => Origin::Json,
+            (Function::UrlQuery, _) => Origin::UrlEncoded,
+            (Function::Printf, Some(Arg::Str { text, .. })) if result.len() <= MIXED_BYTES_MAX => {
+                return self.formatted(text, arguments, result, budget);
             }
-            (Function::Extended("toJson"), _) => self.produced(MarkedText::new(Origin::Json, result)),
-            (Function::UrlQuery, _) => self.produced(MarkedText::new(Origin::UrlEncoded, result)),
-            (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, arguments, result),
-            _ => {}
-        }
+            _ => return Ok(()),
+        };
+        self.produced(MarkedText::new(origin, result), budget);
+        Ok(())
     }
 
     /// Notes the result of an extension's function. The constants that enter a list or a map remain the author's.
@@ -181,29 +203,43 @@ impl Marker {
         written: &[Arg],
         arguments: &[Value<'_>],
         result: &Value<'_>,
-    ) {
-        let origin = |(index, argument): (usize, &Value<'_>)| {
+        budget: &Budget,
+    ) -> Result<(), Exceeded> {
+        if result.text().is_some_and(|text| text.len() > MIXED_BYTES_MAX) {
+            return Ok(());
+        }
+
+        let mut origins = Vec::with_capacity(arguments.len());
+        for (index, argument) in arguments.iter().enumerate() {
             let text = argument.text().unwrap_or_default();
-            match written.get(index) {
+            let marked = match written.get(index) {
                 Some(Arg::Str { .. }) => MarkedText::new(Origin::Author, text),
                 _ => self.find(text).cloned().unwrap_or_else(|| MarkedText::new(Origin::Value, text)),
-            }
-        };
-        let origins: Vec<MarkedText> = arguments.iter().enumerate().map(origin).collect();
+            };
+            budget.charge(marked.origin_steps())?;
+            origins.push(marked);
+        }
 
         if matches!(result, Value::List(_) | Value::Map(_)) {
             for argument in origins {
                 if argument.values.is_empty() {
-                    self.produced(argument);
+                    self.produced(argument, budget);
                 }
             }
         } else if let Some(marked) = extension.mark(function, arguments, &origins) {
-            self.produced(marked);
+            self.produced(marked, budget);
         }
+        Ok(())
     }
 
     /// Notes the result of `printf` with a constant format, whose literal text the author wrote.
-    fn formatted(&mut self, format: &str, arguments: &[Value<'_>], result: &str) {
+    fn formatted(
+        &mut self,
+        format: &str,
+        arguments: &[Value<'_>],
+        result: &str,
+        budget: &Budget,
+    ) -> Result<(), Exceeded> {
         let mut pattern = MarkedText::default();
         let mut rest = format;
         while let Some((literal, verb)) = rest.split_once('%') {
@@ -215,7 +251,9 @@ impl Marker {
         }
 
         pattern.push(Origin::Author, rest);
-        let Some(parts) = pattern.transfer(result) else { return };
+        // Each verb is looked up among the arguments.
+        budget.charge(pattern.values.len() * arguments.len() / 64)?;
+        let Some(parts) = pattern.transfer(result) else { return Ok(()) };
         let mut marked = MarkedText::default();
         for (origin, text) in parts.parts() {
             let argument = arguments.iter().find(|argument| argument.text() == Some(text));
@@ -230,7 +268,8 @@ impl Marker {
                 None => marked.push(origin, text),
             }
         }
-        self.produced(marked);
+        self.produced(marked, budget);
+        Ok(())
     }
 
     fn find(&self, text: &str) -> Option<&MarkedText> {

@@ -1,5 +1,7 @@
 //! Builds the trees of a template from its tokens, with Go's rules and error messages.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::ast::{Action, Arg, Arm, Branch, Call, Command, Node, Pipe, Pos, Text, Tree};
 use crate::function::{Function, Functions};
 use crate::lex::{self, Kind, Token};
@@ -25,6 +27,7 @@ pub(crate) fn parse(source: &str, name: &str, functions: Functions) -> Parse<Vec
         action_line: 0,
         depth: 0,
         trees: Vec::new(),
+        defined: BTreeMap::new(),
     };
     let root = parser.main()?;
     parser.add(Tree { name: name.to_owned(), pos: 0, root })?;
@@ -36,14 +39,31 @@ pub(crate) fn parse(source: &str, name: &str, functions: Functions) -> Parse<Vec
 
 /// The variables and loops that a template's body may refer to. Each `define` and `block` starts
 /// with a new scope.
+#[derive(Default)]
 struct Scope {
+    /// The distinct variables, in the order of their first declarations.
     vars: Vec<String>,
+    /// The same names, for lookup.
+    names: BTreeSet<String>,
     ranges: usize,
 }
 
-impl Default for Scope {
-    fn default() -> Scope {
-        Scope { vars: vec!["$".to_owned()], ranges: 0 }
+impl Scope {
+    fn has(&self, name: &str) -> bool {
+        name == "$" || self.names.contains(name)
+    }
+
+    fn declare(&mut self, name: String) {
+        if self.names.insert(name.clone()) {
+            self.vars.push(name);
+        }
+    }
+
+    /// Forgets all variables but the first `count`.
+    fn truncate(&mut self, count: usize) {
+        for name in self.vars.drain(count..) {
+            self.names.remove(&name);
+        }
     }
 }
 
@@ -59,6 +79,14 @@ struct Parser<'s> {
     action_line: usize,
     depth: usize,
     trees: Vec<Tree>,
+    /// The trees by name.
+    defined: BTreeMap<String, Defined>,
+}
+
+struct Defined {
+    index: usize,
+    /// A later definition may replace a blank one.
+    is_blank: bool,
 }
 
 /// The action that ended a list of nodes.
@@ -171,10 +199,17 @@ impl<'s> Parser<'s> {
     }
 
     fn add(&mut self, tree: Tree) -> Parse<()> {
-        match self.trees.iter().position(|known| known.name == tree.name) {
-            None => self.trees.push(tree),
-            Some(index) if is_blank(&self.trees[index].root) => self.trees[index] = tree,
-            Some(_) if is_blank(&tree.root) => {}
+        let is_blank = is_blank(&tree.root);
+        match self.defined.get_mut(&tree.name) {
+            None => {
+                self.defined.insert(tree.name.clone(), Defined { index: self.trees.len(), is_blank });
+                self.trees.push(tree);
+            }
+            Some(earlier) if earlier.is_blank => {
+                earlier.is_blank = is_blank;
+                self.trees[earlier.index] = tree;
+            }
+            Some(_) if is_blank => {}
             Some(_) => {
                 let name = gofmt::quote(&tree.name);
                 return self.fail(format_args!("template: multiple definition of template {name}"));
@@ -346,7 +381,7 @@ impl<'s> Parser<'s> {
             break;
         }
 
-        self.scope.vars.truncate(vars);
+        self.scope.truncate(vars);
         match branch {
             Some(branch) => Ok(branch),
             None => self.fail("unexpected EOF"),
@@ -438,7 +473,7 @@ impl<'s> Parser<'s> {
 
         let name = variable.text.into_owned();
         pipe.decl.push(name.clone());
-        self.scope.vars.push(name);
+        self.scope.declare(name);
         if !comma {
             pipe.assign = next.kind == Kind::Assign;
             return Ok(false);
@@ -547,7 +582,7 @@ impl<'s> Parser<'s> {
             Kind::Dot => Arg::Dot(pos),
             Kind::Nil => Arg::Nil(pos),
             Kind::Variable => {
-                if !self.scope.vars.iter().any(|name| *name == token.text) {
+                if !self.scope.has(&token.text) {
                     let name = gofmt::quote(&token.text);
                     return self.fail(format_args!("undefined variable {name}"));
                 }

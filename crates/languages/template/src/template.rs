@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::ast::Tree;
+use crate::budget::{BYTES_PER_STEP, Budget, Limits};
 use crate::collections::Collections;
 use crate::error::Error;
 use crate::exec::{At, State};
@@ -13,21 +14,6 @@ use crate::library::Library;
 use crate::marked::{MarkedText, Marker};
 use crate::parse;
 use crate::value::{Object, Value};
-
-/// The limits of one rendering, so that a template cannot take down the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Bytes of output, and of any intermediate text.
-    pub output_bytes: usize,
-    /// Evaluated nodes and operands, plus one for each 64 bytes of text produced.
-    pub steps: u64,
-}
-
-impl Default for Limits {
-    fn default() -> Limits {
-        Limits { output_bytes: 8 << 20, steps: 1_000_000 }
-    }
-}
 
 /// A parsed template like those of Go's `text/template` and `html/template`. It can be rendered any
 /// number of times.
@@ -162,7 +148,27 @@ impl Template {
     /// # Errors
     /// [`Error::Execute`], [`Error::Escape`] or [`Error::Limit`].
     pub fn render_value(&self, data: Value<'_>, out: &mut String) -> Result<(), Error> {
-        self.run(data, out, None)
+        self.run(data, out, None, &Budget::new(self.limits))
+    }
+
+    /// [`Self::render`] for one of many renderings that share a number of steps. It takes its own from `steps_left`.
+    ///
+    /// # Errors
+    /// [`Error::Execute`], [`Error::Escape`] or [`Error::Limit`].
+    pub fn render_within(
+        &self,
+        data: &dyn Object,
+        out: &mut String,
+        steps_left: &mut u64,
+    ) -> Result<(), Error> {
+        let budget = Budget::new(Limits { steps: self.limits.steps.min(*steps_left), ..self.limits });
+        let result = self.run(Value::Object(data), out, None, &budget);
+        if result.is_err() {
+            // An error has searched the source for its line.
+            budget.add(self.source.len() / BYTES_PER_STEP);
+        }
+        *steps_left -= budget.steps_used();
+        result
     }
 
     /// Renders a text template and records which parts of the result are inserted values.
@@ -185,11 +191,17 @@ impl Template {
     ) -> Result<MarkedText, Error> {
         let mut text = String::new();
         let mut marker = Marker::new(given);
-        self.run(Value::Object(data), &mut text, Some(&mut marker))?;
+        self.run(Value::Object(data), &mut text, Some(&mut marker), &Budget::new(self.limits))?;
         Ok(marker.finish(text))
     }
 
-    fn run(&self, data: Value<'_>, out: &mut String, marker: Option<&mut Marker>) -> Result<(), Error> {
+    fn run(
+        &self,
+        data: Value<'_>,
+        out: &mut String,
+        marker: Option<&mut Marker>,
+        budget: &Budget,
+    ) -> Result<(), Error> {
         self.check()?;
         let Some(tree) = self.trees.first() else {
             return Ok(());
@@ -197,7 +209,7 @@ impl Template {
 
         let start = out.len();
         let extension = if let Value::Object(root) = data { root.extension() } else { None };
-        let collections = extension.map(|_| Collections::default());
+        let collections = extension.map(|_| Collections::new(budget));
         let mut state = State {
             source: &self.source,
             name: &self.name,
@@ -210,8 +222,7 @@ impl Template {
             out,
             marker,
             zone: if let Value::Object(root) = data { root.zone() } else { None },
-            limits: self.limits,
-            steps: 0,
+            budget,
             depth: 0,
             at: At::Nowhere,
             boxed_dot: false,

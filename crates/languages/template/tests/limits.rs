@@ -144,6 +144,59 @@ fn printing_is_bounded() {
 }
 
 #[test]
+fn a_function_is_refused_before_it_amplifies_its_arguments() {
+    // Each would make 10 GB.
+    let declaration = format!("{{{{$x := \"{}\"}}}}", "x".repeat(1 << 20));
+    for function in ["print", "println", "html", "js", "urlquery", "raw", "printf \"\""] {
+        let source = format!("{declaration}{{{{{function}{}}}}}", " $x".repeat(10_000));
+        assert!(matches!(render(&text(&source)), Err(Error::Limit { .. })), "{function}");
+    }
+}
+
+#[test]
+fn work_without_output_is_counted() {
+    let limits = Limits { steps: 10_000, ..Limits::default() };
+    let long = "0".repeat(64_000);
+    for action in [
+        format!("if eq \"{long}\" \"{long}\"}}}}{{{{end"),
+        format!("$x := index $.Tags \"{long}\""),
+        format!("$x := $.Time.Format \"{long}\""),
+        format!("$x := $.Tags.a{long}"),
+        format!("$x := $none{}", ".none".repeat(10_000)),
+        format!("$x := {long}"),
+        format!("${long} := 1}}}}{{{{${long} = 2"),
+        format!("$x := printf \"{}\" $.Tags", "%.0[1]v".repeat(2000)),
+    ] {
+        let looped = |times: usize| {
+            let source =
+                format!("{{{{$none := $.Fields.none}}}}{{{{range {times}}}}}{{{{{action}}}}}{{{{end}}}}");
+            render(&text(&source).with_limits(limits))
+        };
+        assert!(!matches!(looped(1), Err(Error::Limit { .. })), "{action:.30}");
+        assert!(matches!(looped(30), Err(Error::Limit { .. })), "{action:.30}");
+    }
+}
+
+#[test]
+fn a_long_string_can_be_measured_and_cut() {
+    let limits = Limits { output_bytes: 100, steps: 2000 };
+    let source = format!(
+        "{{{{$x := \"{}\"}}}}{{{{printf \"%.2s\" $x}}}}{{{{range 3}}}} {{{{len $x}}}}{{{{slice $x 0 1}}}}{{{{end}}}}",
+        "x".repeat(64_000)
+    );
+    assert_eq!(render(&text(&source).with_limits(limits)).expect("rendered"), "xx 64000x 64000x 64000x");
+}
+
+#[test]
+fn renderings_can_share_their_steps() {
+    let template = text("{{range 100}}{{end}}");
+    let mut steps_left = 250;
+    let mut succeeds = || template.render_within(&Loop, &mut String::new(), &mut steps_left).is_ok();
+    assert_eq!([succeeds(), succeeds(), succeeds()], [true, true, false]);
+    assert_eq!(steps_left, 0);
+}
+
+#[test]
 fn ranges_of_every_integer_are_bounded() {
     for source in [
         "{{range .Duration}}{{end}}",

@@ -5,12 +5,13 @@ mod class;
 mod expand;
 mod translate;
 
-use regex::{Regex, RegexBuilder};
+use regex::RegexBuilder;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use thiserror::Error;
 
-pub use expand::{expand, replace_all};
+pub use expand::{Piece, expand, for_each_piece, replace_all};
+pub use regex::Regex;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
@@ -35,7 +36,7 @@ const SIZE_BYTES_MAX: usize = 10 << 20;
 const COSTS: [(usize, usize); 3] = [(32 << 10, 1), (256 << 10, 10), (2 << 20, 100)];
 
 /// The cost of a larger pattern.
-const COST_MAX: usize = 600;
+pub const COST_MAX: usize = 600;
 
 thread_local! {
     /// The patterns that were compiled within [`sharing`].
@@ -98,12 +99,20 @@ pub fn check_syntax(pattern: &str) -> Result<(), Error> {
 /// # Errors
 /// As [`compile`].
 pub fn check(pattern: &str) -> Result<usize, Error> {
+    let (regex, cost) = compile_with_cost(pattern)?;
+    share(pattern, regex);
+    Ok(cost)
+}
+
+/// Compiles a pattern, and also returns its cost, which is about its size in units of 32 KiB.
+///
+/// # Errors
+/// As [`compile`].
+pub fn compile_with_cost(pattern: &str) -> Result<(Regex, usize), Error> {
     let translated = translated(pattern)?;
     let built = |(size, cost)| Ok((build(pattern, &translated, size)?, cost));
     let smaller = COSTS.into_iter().find_map(|limit| built(limit).ok());
-    let (regex, cost) = smaller.map_or_else(|| built((SIZE_BYTES_MAX, COST_MAX)), Ok)?;
-    share(pattern, regex);
-    Ok(cost)
+    smaller.map_or_else(|| built((SIZE_BYTES_MAX, COST_MAX)), Ok)
 }
 
 /// Checks a pattern like [`check_syntax`] and writes it as the `regex` crate and its relatives read it.

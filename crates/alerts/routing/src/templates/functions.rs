@@ -5,9 +5,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE;
 use prometheus_rules::templates::title::{Rest, title};
 use prometheus_rules::templates::{WRONG_ARGUMENTS, call_shared, text};
-use std::collections::BTreeMap;
-use template::{Collections, Content, Extension, List, MarkedText, Origin, Time, TimeZone, Value};
-use typed_arena::Arena;
+use std::collections::{BTreeMap, BTreeSet};
+use template::{Budget, Collections, Content, Extension, List, MarkedText, Origin, Time, TimeZone, Value};
+use tick::re2::{self, Piece, Regex};
 
 pub(super) const NAMES: &[&str] = &[
     "toUpper",
@@ -40,13 +40,6 @@ pub(super) const NAMES: &[&str] = &[
 
 /// Members of cluster version 5 know this many of the first [`NAMES`].
 pub(super) const COUNT_IN_VERSION_5: usize = 20;
-
-/// Owns the labels that methods return, because values only borrow them.
-#[derive(Default)]
-pub(super) struct Arenas {
-    labels: Arena<Labels>,
-    pairs: Arena<Pairs>,
-}
 
 struct Pairs(Vec<Pair>);
 
@@ -81,10 +74,11 @@ impl Extension for Data {
         args: &[Value<'a>],
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
+        let budget = built.budget();
         let result = match (function, args) {
             ("title", [value]) => title(text(value)?, Rest::Lowered),
             ("trimSpace", [value]) => text(value)?.trim().to_owned(),
-            ("join", [separator, list]) => printed(list)?.join(text(separator)?),
+            ("join", [separator, list]) => join(list, text(separator)?, budget)?,
             ("safeUrl", [value]) => return Ok(Value::Safe(Content::Url, text(value)?.to_owned().into())),
             ("urlUnescape", [value]) => {
                 gofmt::url::unescape(text(value)?, true).ok_or("invalid URL escape")?.into_owned()
@@ -127,11 +121,12 @@ impl Extension for Data {
                 return Ok(Value::Duration(Time::from_unix_nanos(self.now).sub(*time)));
             }
             ("toJson", [value]) => {
+                budget.charge_printing(args)?;
                 let mut json = String::new();
                 template::json::encode(&mut json, value).map_err(|_| "the value has no JSON form")?;
                 json
             }
-            _ => return call_shared(function, args),
+            _ => return call_shared(function, args, &self.patterns, budget),
         };
         Ok(Value::Str(result.into()))
     }
@@ -149,7 +144,7 @@ impl Extension for Data {
                 Some(marked)
             }
             ("reReplaceAll", [pattern, new, input]) if is_authors(new) => {
-                replaced(pattern.text(), new.text(), input)
+                Some(replaced(&self.patterns.find(pattern.text())?.regex, new.text(), input))
             }
             ("routeLabels", [name]) => self.resolver.rendered(name.text()).cloned(),
             _ => None,
@@ -172,11 +167,18 @@ impl Extension for Data {
         args: &[Value<'a>],
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
+        let budget = built.budget();
+        if !matches!(name, "Firing" | "Resolved") {
+            // The other methods copy their receiver.
+            budget.charge_printing(args)?;
+        }
+
         let list = |strings: Vec<String>| {
             built.list(STRINGS, strings.into_iter().map(|item| Value::Str(item.into())).collect())
         };
         Ok(match (name, args) {
             ("Firing" | "Resolved", [Value::List(part)]) if part.len() < self.alerts.len() => {
+                budget.charge(part.len() / 2)?;
                 let has_status = |alert: &Value<'_>| {
                     let status = if let Value::Object(alert) = alert { alert.field("Status") } else { None };
                     status
@@ -188,18 +190,18 @@ impl Extension for Data {
             }
             ("Firing", [_]) => Value::list(&self.firing),
             ("Resolved", [_]) => Value::list(&self.resolved),
-            ("SortedPairs", [map]) => Value::list(self.arenas.pairs.alloc(Pairs(pairs(map)))),
+            ("SortedPairs", [map]) => built.custom_list(Pairs(pairs(map))),
             ("Names", [all]) => list(pairs(all).into_iter().map(|pair| pair.0).collect()),
             ("Values", [all]) => list(pairs(all).into_iter().map(|pair| pair.1).collect()),
             ("String", [all]) => Value::Str(joined(all).into()),
             ("Remove", [map, names]) => {
                 let mut kept = pairs(map);
-                let names = strings(names)?;
+                let names = BTreeSet::from_iter(strings(names)?);
                 kept.retain(|pair| !names.contains(&pair.0));
                 kept.sort_by(|pair, other| pair.0.cmp(&other.0));
-                Value::Map(self.arenas.labels.alloc(Labels(kept)))
+                built.custom_map(Labels(kept))
             }
-            ("Join", [list, separator]) => Value::Str(strings(list)?.join(text(separator)?).into()),
+            ("Join", [list, separator]) => Value::Str(join(list, text(separator)?, budget)?.into()),
             _ => return Err(WRONG_ARGUMENTS.to_owned()),
         })
     }
@@ -213,35 +215,28 @@ pub(super) fn joined(labels: &Value<'_>) -> String {
 }
 
 /// The result of `reReplaceAll`, in which the literal parts of the replacement are the author's.
-fn replaced(pattern: &str, replacement: &str, input: &MarkedText) -> Option<MarkedText> {
-    let pattern = tick::re2::compile(pattern).ok()?;
-    let reference = tick::re2::compile(r"\$(\$|\w+|\{\w+\})").ok()?;
+fn replaced(pattern: &Regex, replacement: &str, input: &MarkedText) -> MarkedText {
     let mut marked = MarkedText::default();
     let mut end = 0;
     for groups in pattern.captures_iter(input.text()) {
-        let whole = groups.get(0)?;
+        let whole = groups.get_match();
         marked.push_part(input, end..whole.start());
         end = whole.end();
-
-        let mut literal_start = 0;
-        for found in reference.find_iter(replacement) {
-            marked.push(Origin::Author, &replacement[literal_start..found.start()]);
-            literal_start = found.end();
-            let name = found.as_str()[1..].trim_matches(['{', '}']);
-            if name == "$" {
-                marked.push(Origin::Author, name);
-            } else if let Some(group) =
-                name.parse().map_or_else(|_| groups.name(name), |index| groups.get(index))
-            {
-                marked.push_part(input, group.range());
-            }
-        }
-
-        marked.push(Origin::Author, &replacement[literal_start..]);
+        re2::for_each_piece(replacement, &groups, |piece| match piece {
+            Piece::Literal(text) => marked.push(Origin::Author, text),
+            Piece::Group(group) => marked.push_part(input, group.range()),
+        });
     }
 
     marked.push_part(input, end..input.text().len());
-    Some(marked)
+    marked
+}
+
+fn join(list: &Value<'_>, separator: &str, budget: &Budget) -> Result<String, String> {
+    budget.charge_printing(std::slice::from_ref(list))?;
+    let items = printed(list)?;
+    budget.check_length(separator.len().saturating_mul(items.len().saturating_sub(1)))?;
+    Ok(items.join(separator))
 }
 
 /// Parses a duration such as `-1h30m`.

@@ -1,9 +1,9 @@
 //! The functions of Prometheus' templates.
 
 use super::title::{Rest, title};
-use super::{RuleData, humanize};
+use super::{Patterns, RuleData, humanize};
 use std::net::IpAddr;
-use template::{Collections, Content, Extension, MarkedText, Value};
+use template::{Budget, Collections, Content, Extension, MarkedText, Value};
 
 pub(super) const NAMES: &[&str] = &[
     "args",
@@ -41,16 +41,26 @@ pub const WRONG_ARGUMENTS: &str = "wrong number or types of arguments";
 
 const QUERY_RESULT: &str = "template.queryResult";
 
+/// An expression outlives its rendering, so it costs more than other strings.
+const QUERY_BYTES_PER_STEP: usize = 4;
+
 /// Calls one of the functions that Alertmanager has too.
-pub fn call_shared<'a>(function: &str, args: &[Value<'a>]) -> Result<Value<'a>, String> {
-    let regex = |pattern: &Value<'_>| tick::re2::compile(text(pattern)?).map_err(|error| error.to_string());
+pub fn call_shared<'a>(
+    function: &str,
+    args: &[Value<'a>],
+    patterns: &Patterns,
+    budget: &Budget,
+) -> Result<Value<'a>, String> {
+    let regex = |pattern: &Value<'_>| patterns.compile(text(pattern)?, budget);
     let result = match (function, args) {
         ("toUpper", [value]) => text(value)?.to_uppercase(),
         ("toLower", [value]) => text(value)?.to_lowercase(),
-        ("match", [pattern, value]) => return Ok(Value::Bool(regex(pattern)?.is_match(text(value)?))),
+        ("match", [pattern, value]) => {
+            return Ok(Value::Bool(regex(pattern)?.is_match(text(value)?, budget)?));
+        }
         ("safeHtml", [value]) => return Ok(Value::Safe(Content::Html, text(value)?.to_owned().into())),
         ("reReplaceAll", [pattern, new, value]) => {
-            regex(pattern)?.replace_all(text(value)?, text(new)?).into_owned()
+            regex(pattern)?.replace_all(text(value)?, text(new)?, budget)?
         }
         ("humanizeDuration", [value]) => humanize::duration(number(value)?),
         _ => return Err(WRONG_ARGUMENTS.to_owned()),
@@ -66,19 +76,17 @@ impl Extension for RuleData<'_> {
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
         let context = self.context;
+        let budget = built.budget();
         let string = |text: String| Value::Str(text.into());
 
         Ok(match (function, args) {
-            ("query", [expr]) => built.list(QUERY_RESULT, self.query(text(expr)?)?),
+            ("query", [expr]) => built.list(QUERY_RESULT, self.query(text(expr)?, budget)?),
             ("first", [Value::List(all)]) => all.get(0).ok_or("first() called on vector with no elements")?,
             ("label", [name, sample]) => label(sample, text(name)?)?,
             ("value", [sample]) => field(sample, "Value")?,
             ("strvalue", [sample]) => label(sample, "__value__")?,
             ("sortByLabel", [name, Value::List(all)]) => {
-                let name = text(name)?;
-                let mut sorted: Vec<Value<'a>> = all.iter().collect();
-                sorted.sort_by_cached_key(|sample| Some(label(sample, name).ok()?.text()?.to_owned()));
-                built.list(QUERY_RESULT, sorted)
+                built.list(QUERY_RESULT, sorted_by_label(all.iter(), text(name)?, budget)?)
             }
             ("args", values) => built.map(
                 values.iter().enumerate().map(|(at, value)| (format!("arg{at}"), value.clone())).collect(),
@@ -101,7 +109,7 @@ impl Extension for RuleData<'_> {
             ("tableLink", [expr]) => string(link(text(expr)?, Tab::Table)),
             ("externalURL", []) => Value::from(context.external_url.as_str()),
             ("pathPrefix", []) => Value::from(path_of(&context.external_url)),
-            _ => call_shared(function, args)?,
+            _ => call_shared(function, args, &context.patterns, budget)?,
         })
     }
 
@@ -125,12 +133,14 @@ impl Extension for RuleData<'_> {
 
 impl RuleData<'_> {
     /// A missing result counts as empty, so that one pass finds as many queries as possible.
-    fn query(&self, expr: &str) -> Result<Vec<Value<'_>>, String> {
+    fn query(&self, expr: &str, budget: &Budget) -> Result<Vec<Value<'_>>, String> {
         match self.context.queries.get(expr) {
             Some(Ok(result)) => Ok(result.iter().map(|series| Value::Object(series)).collect()),
             Some(Err(why)) => Err(why.clone()),
             None => {
-                self.context.missing_queries.borrow_mut().insert(expr.to_owned());
+                if self.context.missing_queries.borrow_mut().insert(expr.to_owned()) {
+                    budget.charge(expr.len() / QUERY_BYTES_PER_STEP)?;
+                }
                 Ok(Vec::new())
             }
         }
@@ -159,6 +169,22 @@ fn field<'a>(sample: &Value<'a>, name: &str) -> Result<Value<'a>, String> {
 fn label<'a>(sample: &Value<'a>, name: &str) -> Result<Value<'a>, String> {
     let Value::Map(labels) = field(sample, "Labels")? else { return Err(WRONG_ARGUMENTS.to_owned()) };
     Ok(labels.get(name).unwrap_or(Value::from("")))
+}
+
+fn sorted_by_label<'a>(
+    samples: impl Iterator<Item = Value<'a>>,
+    name: &str,
+    budget: &Budget,
+) -> Result<Vec<Value<'a>>, String> {
+    let mut keyed = Vec::new();
+    for sample in samples {
+        let key = label(&sample, name).unwrap_or(Value::Nil);
+        budget.charge_bytes(key.text().map_or(0, str::len))?;
+        keyed.push((key, sample));
+    }
+
+    keyed.sort_by(|(key, _), (other, _)| key.text().cmp(&other.text()));
+    Ok(keyed.into_iter().map(|(_, sample)| sample).collect())
 }
 
 fn parse_seconds(text: &str) -> Result<f64, String> {

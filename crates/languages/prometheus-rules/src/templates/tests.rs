@@ -80,3 +80,67 @@ fn queries_are_requested_and_then_used() {
     assert_eq!(expand("{{ query \"quota\" | first | value }}", 1.0, &context), "2");
     assert!(context.take_missing_queries().is_empty());
 }
+
+#[test]
+fn no_function_gets_around_the_limits() {
+    let mut context = context();
+    context.add_query("long".to_owned(), Ok(vec![sample(&"x".repeat(1 << 20), 1.0); 70]));
+    let spaces = r#"{{ $a := printf "%60000s" "" }}"#;
+    let nested = "{{ $m := 1 }}{{ range 60 }}{{ $m = args $m $m }}{{ end }}";
+    let groups = "(a)".repeat(2000);
+
+    for (setup, action, limit) in [
+        (spaces, r#"reReplaceAll " " $a $a"#, "65536 bytes"),
+        (spaces, r#"reReplaceAll "^ *" (reReplaceAll "  " "$$0" $a) $a"#, "1000000 steps"),
+        (spaces, r#"reReplaceAll "x+| " "" $a"#, "1000000 steps"),
+        (spaces, r#"match "a{900}b{900}c{900}d{900}e{900}" $a"#, "1000000 steps"),
+        (spaces, r#"range 1000 }}{{ query (print . $a) }}{{ end"#, "1000000 steps"),
+        ("", r#"range 3000 }}{{ if match (print .) "" }}{{ end }}{{ end"#, "1000000 steps"),
+        ("", &format!(r#"match "{groups}" "a""#), "1000000 steps"),
+        ("", r#"query "long" | sortByLabel "host" | len"#, "1000000 steps"),
+        (nested, "$m", "65536 bytes"),
+        (nested, "html $m", "65536 bytes"),
+        (nested, r#"printf "%v" $m"#, "65536 bytes"),
+    ] {
+        let expanded = expand(&format!("{setup}{{{{ {action} }}}}"), 1.0, &context);
+        assert!(expanded.contains(&format!("stopped after {limit}")), "{action:.50}: {expanded:.200}");
+    }
+
+    let compared = expand(&format!("{nested}{{{{ eq $m $m }}}}"), 1.0, &context);
+    assert!(compared.contains("non-comparable type") && compared.len() < 10_000);
+}
+
+#[test]
+fn a_pattern_is_charged_once() {
+    let text = r#"{{ range 3000 }}{{ $x := reReplaceAll "(.*):\\d+" "$1" $labels.host }}{{ end }}done"#;
+    assert_eq!(expand(text, 1.0, &context()), "done");
+}
+
+#[test]
+fn a_costly_template_uses_up_only_its_own_share_of_the_steps() {
+    // 64 MB of comparisons are a million steps.
+    let costly = format!(
+        r#"{{{{ range 30 }}}}{{{{ if eq "{0}" "{0}" }}}}{{{{ end }}}}{{{{ end }}}}done"#,
+        "x".repeat(1 << 20)
+    );
+    let expander = Expander::new("A", [("costly", costly.as_str()), ("cheap", "{{ $value }}")]);
+    let context = context();
+    let alerts: Vec<_> = (0..12).map(|_| expander.expand(&sample("a", 7.0), &context)).collect();
+
+    assert_eq!(alerts.iter().filter(|alert| alert["costly"] == "done").count(), 10);
+    assert_eq!(
+        alerts[11]["costly"],
+        "<error expanding template: it takes too many steps for this many alerts>"
+    );
+    assert!(alerts.iter().all(|alert| alert["cheap"] == "7"));
+}
+
+#[test]
+fn many_labels_are_read_like_a_few() {
+    let pairs: Vec<_> = (100..200).map(|number| (format!("l{number}"), number.to_string())).collect();
+    let labels = TagSet::new(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let text = "{{ len $labels }} {{ $labels.l150 }}[{{ $labels.none }}]{{ range $labels }}{{ . }}{{ break }}{{ end }}";
+    let expanded =
+        Expander::new("A", [("text", text)]).expand(&Sample { labels, ..sample("", 1.0) }, &context());
+    assert_eq!(expanded["text"], "100 150[]100");
+}

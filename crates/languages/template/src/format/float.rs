@@ -3,6 +3,9 @@
 use super::printer::{Flags, Printer};
 use crate::number::append_float;
 
+/// No float has more significant digits.
+const DIGITS_MAX: usize = 800;
+
 /// Returns false if the verb does not accept floats.
 pub(super) fn put(printer: &mut Printer, value: f64, verb: char) -> bool {
     let (form, default) = match verb {
@@ -16,7 +19,10 @@ pub(super) fn put(printer: &mut Printer, value: f64, verb: char) -> bool {
     let flags = printer.flags;
     let precision = flags.precision.or(default);
     let mut number = String::new();
-    append_float(&mut number, value, form, precision);
+    // `%g` drops trailing zeros, so more digits would be work that no limit on the output sees.
+    let digits =
+        precision.map(|digits| if matches!(form, 'g' | 'G') { digits.min(DIGITS_MAX) } else { digits });
+    append_float(&mut number, value, form, digits);
 
     if !number.starts_with(['-', '+']) {
         number.insert(0, '+');

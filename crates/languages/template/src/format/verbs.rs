@@ -14,6 +14,8 @@ pub(super) struct Directives<'l, 'v> {
     /// The layout used an explicit index. Unused arguments are then no error.
     reordered: bool,
     good_index: bool,
+    /// A search for `]` has failed, so that no further `[` needs one.
+    has_no_closing_bracket: bool,
     printer: Printer,
 }
 
@@ -21,7 +23,16 @@ impl<'l, 'v> Directives<'l, 'v> {
     pub(super) fn new(layout: &'l str, args: &'l [Value<'v>], max: usize) -> Self {
         let mut printer = Printer::default();
         printer.max = Some(max);
-        Directives { layout, at: 0, args, next: 0, reordered: false, good_index: true, printer }
+        Directives {
+            layout,
+            at: 0,
+            args,
+            next: 0,
+            reordered: false,
+            good_index: true,
+            has_no_closing_bracket: false,
+            printer,
+        }
     }
 
     fn rest(&self) -> &'l str {
@@ -136,8 +147,10 @@ impl<'l, 'v> Directives<'l, 'v> {
 
         self.reordered = true;
         // Like Go, do not search for `]` in fewer than three bytes, which cannot hold an index.
-        let close = if self.rest().len() < 3 { None } else { self.rest().find(']') };
+        let close =
+            if self.has_no_closing_bracket || self.rest().len() < 3 { None } else { self.rest().find(']') };
         let Some(len) = close else {
+            self.has_no_closing_bracket = true;
             self.good_index = false;
             self.at += 1;
             return false;

@@ -157,6 +157,8 @@ impl Work<'_> {
     /// if the assumption held or did not matter.
     fn body(&mut self, c: Context, tree: &Tree, mangled: &Rc<str>) -> Outcome<(Context, bool)> {
         self.found.ends.insert(mangled.clone(), c);
+        // Finding the tree and saving the analysis take longer with each template.
+        self.steps += (self.trees.len() + self.found.ends.len()) / 64;
         let saved = self.found.clone();
         self.found.called.clear();
 

@@ -1,6 +1,6 @@
 //! Expands `$1`, `$name`, `${name}` and `$$` in replacement strings, as Go's `ReplaceAllString` does.
 
-use regex::{Captures, Regex};
+use regex::{Captures, Match, Regex};
 
 use crate::go::{is_digit, is_letter};
 
@@ -14,31 +14,40 @@ pub fn replace_all(regex: &Regex, text: &str, template: &str) -> String {
     replaced.into_owned()
 }
 
-/// Appends `template` with its variables replaced by the captured groups. A name is the longest
-/// sequence of letters, digits and underscores, so `$1x` is the group named `1x`. Unknown groups
-/// are empty. A `$` that starts no variable is literal.
+/// A part of an expanded replacement.
+pub enum Piece<'a> {
+    Literal(&'a str),
+    Group(Match<'a>),
+}
+
+/// Appends `template` with its variables replaced by the captured groups.
 pub fn expand(template: &str, captures: &Captures<'_>, out: &mut String) {
+    for_each_piece(template, captures, |piece| match piece {
+        Piece::Literal(text) => out.push_str(text),
+        Piece::Group(group) => out.push_str(group.as_str()),
+    });
+}
+
+/// Visits the parts of the expanded `template`. A name is the longest sequence of letters, digits and underscores, so `$1x` is
+/// the group named `1x`. Unknown groups are empty. A `$` that starts no variable is literal.
+pub fn for_each_piece<'a>(template: &'a str, captures: &Captures<'a>, mut visit: impl FnMut(Piece<'a>)) {
     let mut rest = template;
     while let Some((before, after)) = rest.split_once('$') {
-        out.push_str(before);
-        if let Some(after) = after.strip_prefix('$') {
-            out.push('$');
-            rest = after;
-            continue;
-        }
-
+        visit(Piece::Literal(before));
         match variable(after) {
             Some((name, after)) => {
-                out.push_str(group(name, captures));
+                if let Some(group) = group(name, captures) {
+                    visit(Piece::Group(group));
+                }
                 rest = after;
             }
             None => {
-                out.push('$');
-                rest = after;
+                visit(Piece::Literal("$"));
+                rest = after.strip_prefix('$').unwrap_or(after);
             }
         }
     }
-    out.push_str(rest);
+    visit(Piece::Literal(rest));
 }
 
 /// Returns the name after a `$` and the text that follows it.
@@ -60,15 +69,14 @@ fn variable(text: &str) -> Option<(&str, &str)> {
     Some((name, rest))
 }
 
-fn group<'t>(name: &str, captures: &Captures<'t>) -> &'t str {
+fn group<'t>(name: &str, captures: &Captures<'t>) -> Option<Match<'t>> {
     let numeric = name.bytes().all(|byte| byte.is_ascii_digit());
     let leading_zero = name.len() > 1 && name.starts_with('0');
-    let found = if numeric && !leading_zero {
+    if numeric && !leading_zero {
         name.parse().ok().and_then(|index| captures.get(index))
     } else {
         captures.name(name)
-    };
-    found.map_or("", |matched| matched.as_str())
+    }
 }
 
 #[cfg(test)]
