@@ -15,7 +15,7 @@ pub use alert_types::notification::{Notification, RoutedAlert};
 pub use inhibition::Rule;
 pub use matchers::parse_label;
 pub use prometheus_rules::duration::parse as duration;
-pub use routes::{Integration, Routes};
+pub use routes::{BYTES_MAX, Integration, Routes};
 pub use section::{Findings, Problem, Problems, Section};
 pub use severities::Severities;
 pub use tree::{Route, Timing};

@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use template::Library;
 
+/// Bytes of a tree with its templates, as JSON.
+pub const BYTES_MAX: usize = 4 << 20;
+
 /// The integrations whose `send_resolved` is false by default.
 const WITHOUT_RECOVERIES: [&str; 4] = ["slack", "email", "rocketchat", "wechat"];
 
@@ -184,10 +187,19 @@ fn library(file: &Section<'_>) -> Library {
     if has_message_titles == Some(true) {
         templates::add_message_titles(&mut library);
     }
+
+    let mut bytes = 0;
     for template in file.sections("templates") {
-        if let Err(error) =
-            library.add(&template.required("file"), &template.text("text").unwrap_or_default())
-        {
+        let name = template.required("file");
+        let source = template.text("text").unwrap_or_default();
+        // This precedes parsing, which can take a hundred times the memory of the source.
+        bytes += source.len();
+        if bytes > BYTES_MAX {
+            template.report(
+                &[],
+                format_args!("with {name}, the templates have more than {} MiB", BYTES_MAX >> 20),
+            );
+        } else if let Err(error) = library.add(&name, &source) {
             template.report(&[], error);
         }
     }

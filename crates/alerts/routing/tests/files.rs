@@ -130,3 +130,14 @@ fn hidden_secrets_are_restored_by_the_name_of_their_receiver() {
     renamed["receivers"][0]["name"] = "c".into();
     assert_eq!(secrets::restore(&mut renamed, &stored).len(), 2);
 }
+
+#[test]
+fn templates_that_no_server_would_store_are_refused() {
+    let errors = |more: usize| {
+        let template = |name: &str, bytes: usize| json!({ "file": name, "text": "x".repeat(bytes) });
+        let templates = [template("a.tmpl", 4 << 20), template("b.tmpl", more)];
+        Routes::read(file(json!({ "templates": templates }))).1.errors
+    };
+    assert!(errors(0).is_empty());
+    assert_eq!(errors(1)[0].message, "with b.tmpl, the templates have more than 4 MiB");
+}

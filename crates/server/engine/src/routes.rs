@@ -4,11 +4,8 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use alert_types::notification::Urgency;
 use catalog::Command;
-use routing::{Routes, secrets};
+use routing::{BYTES_MAX, Routes, secrets};
 use serde_json::Value;
-
-/// Bytes of a tree with its templates, as JSON.
-const BYTES_MAX: usize = 4 << 20;
 
 pub struct AppliedRoutes {
     /// Whether the tree differs from the previous one.
