@@ -99,6 +99,7 @@ impl Client {
         let candidates = address::candidates(url)?;
         let builder = blocking::Client::builder()
             .user_agent("KapacitorClient")
+            .proxy(http_client::environment_proxy())
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .timeout(limit);
 

@@ -100,7 +100,7 @@ impl Docker {
     }
 
     async fn send(&self, path: &str) -> Result<Response, String> {
-        let response = self.client.get(format!("{}{path}", self.url)).send().await;
+        let response = http_client::send(self.client.get(format!("{}{path}", self.url))).await;
         response.map_err(|error| http_client::root_cause(&error))
     }
 

@@ -1,5 +1,7 @@
 //! Converts the configuration to the options of the engine and its parts.
 
+mod store_client;
+
 use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, WithoutMajority};
@@ -360,6 +362,9 @@ fn advertise(given: &str, bind: &str, hostname: &str) -> String {
 fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
     let mut stores = Vec::new();
     for section in &config.prometheus {
+        let context = |error: SettingError| {
+            error.context(format!("cannot use the store {:?} of the configuration", section.name))
+        };
         let settings = prometheus::Settings {
             name: section.name.clone(),
             url: section.url.clone(),
@@ -368,26 +373,11 @@ fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
             evaluation_interval: section.evaluation_interval,
             query_offset: section.query_offset,
             external_labels: section.external_labels.clone(),
-            client: prometheus::ClientSettings {
-                headers: section.headers.clone(),
-                basic: (!section.username.is_empty())
-                    .then(|| (section.username.clone(), section.password.clone())),
-                token: (!section.token.is_empty()).then(|| section.token.clone()),
-                tls: influx::Tls {
-                    ca: section.ssl_ca.clone(),
-                    cert: section.ssl_cert.clone(),
-                    key: section.ssl_key.clone(),
-                    insecure_skip_verify: section.insecure_skip_verify,
-                    ..influx::Tls::default()
-                },
-            },
+            client: store_client::settings(section).map_err(context)?,
             timeout: section.timeout,
             concurrency: usize::try_from(section.concurrency).unwrap_or(1),
         };
 
-        let context = |error: SettingError| {
-            error.context(format!("cannot use the store {:?} of the configuration", section.name))
-        };
         stores.push(Arc::new(prometheus::Store::new(settings).map_err(context)?));
     }
     Ok(prometheus::Stores(stores))

@@ -143,7 +143,9 @@ impl Client {
         config: &Value,
         is_dry_run: bool,
     ) -> Result<api_types::AppliedRoutes, ClientError> {
-        let body = NewRoutingTree { config: config.clone(), dry_run: is_dry_run };
+        let mut config = config.clone();
+        let secret_files = routing::secret_files::take(&mut config);
+        let body = NewRoutingTree { config, secret_files, dry_run: is_dry_run };
         Ok(serde_json::from_value(self.request(Method::PUT, &routes_path(), &body)?).unwrap_or_default())
     }
 

@@ -89,6 +89,9 @@ fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), 
     } else {
         "applied the routing tree"
     };
+    for file in &applied.reread_files {
+        writeln!(session.err, "the server rereads {} when it changes", escape(file, Lines::One))?;
+    }
     Ok(writeln!(session.out, "{result}")?)
 }
 

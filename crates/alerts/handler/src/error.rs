@@ -67,6 +67,8 @@ pub struct DeliveryError {
     /// The receiver asked not to be tried again before this time has passed.
     pub retry_after: Option<Duration>,
     pub cause: FailureCause,
+    /// The attempt has failed to log in or to get an access token, before it sent the notification.
+    pub is_login_failure: bool,
     /// The recipients that have the notification, if only others failed.
     pub reached: Box<[String]>,
     /// The message of the log line, in Kapacitor's words.
@@ -83,6 +85,7 @@ impl DeliveryError {
             retryable: true,
             retry_after: None,
             cause: FailureCause::Other,
+            is_login_failure: false,
             reached: Box::default(),
             what,
             error: error.to_string(),
@@ -93,6 +96,10 @@ impl DeliveryError {
     /// A failure that a retry would repeat.
     pub fn permanent(what: &'static str, error: impl ToString) -> DeliveryError {
         DeliveryError { retryable: false, ..DeliveryError::retryable(what, error) }
+    }
+
+    pub(crate) fn at_login(self) -> DeliveryError {
+        DeliveryError { is_login_failure: true, ..self }
     }
 
     pub fn caused_by(self, cause: FailureCause) -> DeliveryError {

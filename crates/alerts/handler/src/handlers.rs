@@ -178,6 +178,11 @@ pub trait ReceiverClient: Send + Sync {
         None
     }
 
+    /// Whether a file with one of its secrets has changed, so that it must be built again.
+    fn is_outdated(&self) -> bool {
+        false
+    }
+
     /// Why no attempt can succeed as the server is configured.
     fn unusable(&self) -> Option<&ServiceProblem> {
         None

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use http_client::chain;
+
 /// Bytes of a response that are kept.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 4 << 10;
 
@@ -71,20 +73,6 @@ fn without_secrets(error: reqwest::Error) -> String {
     host.map_or(why.clone(), |host| format!("{host}: {why}"))
 }
 
-/// An error with its causes. The outermost one rarely explains the problem.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    http_client::with_handshake_advice(text)
-}
-
 /// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are refusals.
 pub(crate) fn rejected(status: StatusCode, what: &'static str, body: String) -> DeliveryError {
     let (retryable, cause) = match status.as_u16() {
@@ -135,7 +123,7 @@ pub struct PostResponse {
     pub body: Vec<u8>,
 }
 
-/// Fails only if there is no response.
+/// Fails only if there is no response. The request may arrive twice, so `post` should have an idempotency key.
 pub async fn post(clients: &Clients, post: Post<'_>) -> Result<PostResponse, String> {
     let client = clients.get(false).map_err(|error| error.to_string())?;
     let mut headers = header::HeaderMap::new();
@@ -150,7 +138,7 @@ pub async fn post(clients: &Clients, post: Post<'_>) -> Result<PostResponse, Str
         request = request.basic_auth(user, Some(password));
     }
 
-    let response = http_client::send_to_receiver(request.headers(headers).body(post.body))
+    let response = http_client::send_idempotent_to_receiver(request.headers(headers).body(post.body))
         .await
         .map_err(without_secrets)?;
     let status = response.status();

@@ -17,7 +17,6 @@ mod manual;
 mod markup;
 mod message;
 mod multipart;
-mod oauth;
 pub mod options;
 pub mod receivers;
 mod references;

@@ -31,6 +31,7 @@ mod opsgenie;
 mod pagerduty;
 mod pushover;
 mod rocketchat;
+mod rotation;
 mod settings;
 mod slack;
 mod sns;
@@ -41,6 +42,7 @@ mod wechat;
 
 pub use file::{parse, read, read_with};
 pub use hosts::moved_secrets;
+pub use rotation::confirm_files;
 
 use crate::BuildError;
 use crate::destination::Destination;
@@ -48,7 +50,9 @@ use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry,
 use alert_types::{Delivery, HandlerSpec};
 use group::{Group, IntegrationContext};
 use model::Level;
+use rotation::RotatingClient;
 use routing::{Findings, Integration, Problem, Problems, Routes, Section};
+use serde_json::Value;
 use settings::Settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -135,7 +139,7 @@ pub fn check(routes: &Routes, findings: Findings) -> Findings {
     }
 
     for integration in routes.receivers.values().flatten() {
-        compile(routes, integration, Some(&sample), &problems);
+        compile(routes, &routes.document, integration, Some(&sample), &problems);
     }
 
     problems.borrow_mut().warnings.extend(failing_labels(routes, &sample));
@@ -163,15 +167,18 @@ fn failing_labels(routes: &Routes, sample: &Group<'_>) -> Vec<Problem> {
     failures.into_values().collect()
 }
 
+/// `document` is that of `routes`, possibly with newer secrets.
 fn compile(
     routes: &Routes,
+    document: &Value,
     integration: &Integration,
     sample: Option<&Group<'_>>,
     problems: &Problems,
 ) -> Option<Sender> {
-    let global = Section::new(&routes.document["global"], vec!["global".to_owned()], problems);
+    let global = Section::new(&document["global"], vec!["global".to_owned()], problems);
     global.accept_all();
-    let own = Section::new(routes.settings(integration), integration.path.clone(), problems);
+    let own = document.pointer(&routing::secrets::pointer(&integration.path)).unwrap_or(&Value::Null);
+    let own = Section::new(own, integration.path.clone(), problems);
     let Some((_, read)) = INTEGRATIONS.iter().find(|(kind, _)| *kind == integration.kind) else {
         own.report(&[], "this integration is not supported");
         own.accept_all();
@@ -192,20 +199,54 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
         let integrations = routes.receivers.get(option("receiver"))?;
         let integration =
             integrations.iter().find(|integration| *integration.id == *option("integration"))?;
-        let sender = compile(routes, integration, None, &Problems::default())?;
-        Some((routes, sender, integration.send_resolved))
+        let sender = compile(routes, &routes.document, integration, None, &Problems::default())?;
+        Some((routes, integration, sender))
     });
 
-    let Some((routes, Sender { kind, connect }, send_resolved)) = found else {
+    let Some((routes, integration, sender)) = found else {
         // The receiver may only have been renamed. After a failed attempt, the planner withdraws or readdresses the delivery.
         return crate::web::unusable("the routing tree no longer has it".to_owned());
     };
-    if services.disabled.contains(kind) {
-        return Err(BuildError::Disabled(kind.to_owned()));
+    if services.disabled.contains(sender.kind) {
+        return Err(BuildError::Disabled(sender.kind.to_owned()));
     }
 
-    let handler = connect(services, IntegrationContext::new(services, routes, send_resolved))?;
-    Ok(Arc::new(IntegrationClient { handler, kind, send_resolved }))
+    let stored = connect(sender, routes, integration, services)?;
+    let files = rotation::read_files(routes, integration);
+    if files.is_empty() {
+        return Ok(stored);
+    }
+
+    let rotated = rotation::rotated(&routes.document, &files).and_then(|document| {
+        let built = build_rotated(routes, &document, integration, services);
+        built.inspect_err(|error| tracing::warn!(%error, "a secret's file is unusable, so the routing tree's secret is used")).ok()
+    });
+    Ok(Arc::new(RotatingClient { files, rotated, stored }))
+}
+
+/// The handler of an integration with the secrets of `document`, which nobody has checked yet.
+fn build_rotated(
+    routes: &Routes,
+    document: &Value,
+    integration: &Integration,
+    services: &Services,
+) -> BuildResult {
+    let problems = Problems::default();
+    let sender = compile(routes, document, integration, None, &problems);
+    let errors = problems.into_inner().errors;
+    match sender {
+        Some(sender) if errors.is_empty() => connect(sender, routes, integration, services),
+        // A message could quote the secret.
+        _ => {
+            Err(BuildError::Invalid(format!("{} would have an invalid setting", integration.path.join("."))))
+        }
+    }
+}
+
+fn connect(sender: Sender, routes: &Routes, integration: &Integration, services: &Services) -> BuildResult {
+    let send_resolved = integration.send_resolved;
+    let handler = (sender.connect)(services, IntegrationContext::new(services, routes, send_resolved))?;
+    Ok(Arc::new(IntegrationClient { handler, kind: sender.kind, send_resolved }))
 }
 
 struct IntegrationClient {

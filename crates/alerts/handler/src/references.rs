@@ -1,8 +1,8 @@
 //! Secrets that a file refers to instead of containing them. Only the CLI and the load directory resolve them: a request to the
-//! API must not read the server's files or environment.
+//! API must not disclose the server's files or environment.
 
 use routing::secrets::HIDDEN;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 #[derive(Clone, Copy)]
 pub enum Secrets<'a> {
@@ -13,9 +13,14 @@ pub enum Secrets<'a> {
 }
 
 impl Secrets<'_> {
+    /// Where the file of a reference is. `None` if no files are read.
+    pub(crate) fn locate(self, path: &str) -> Option<PathBuf> {
+        let Secrets::ReadFor(referrer) = self else { return None };
+        Some(referrer.parent().unwrap_or(Path::new("")).join(path))
+    }
+
     pub(crate) fn file(self, path: &str) -> Result<String, String> {
-        let Secrets::ReadFor(referrer) = self else { return Ok(HIDDEN.to_owned()) };
-        let file = referrer.parent().unwrap_or(Path::new("")).join(path);
+        let Some(file) = self.locate(path) else { return Ok(HIDDEN.to_owned()) };
         let text = files::read_text(&file, files::BYTES_MAX);
         Ok(text.map_err(|error| format!("cannot read {}: {error}", file.display()))?.trim().to_owned())
     }

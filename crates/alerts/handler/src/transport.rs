@@ -1,9 +1,9 @@
 //! The settings that all requests of a web handler share: connection, credentials and timeout.
 
 use crate::http::Clients;
-use crate::oauth::{Grant, Tokens};
 use crate::web::{FAILED, basic};
 use crate::{BuildError, DeliveryError};
+use http_client::oauth::{Grant, Tokens};
 use http_client::{Connection, Proxy};
 use reqwest::{Client, Url};
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Transport {
     ) -> Result<Vec<(String, String)>, DeliveryError> {
         let mut shared = self.headers.clone();
         if let Some(tokens) = &self.tokens {
-            let token = tokens.get().await.map_err(|why| DeliveryError::retryable(FAILED, why))?;
+            let token = tokens.get().await.map_err(|why| DeliveryError::retryable(FAILED, why).at_login())?;
             shared.push(("Authorization".to_owned(), format!("Bearer {token}")));
         }
         shared.retain(|(name, _)| own.iter().all(|(other, _)| !other.eq_ignore_ascii_case(name)));

@@ -15,12 +15,10 @@ use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use http_client::{FORM, basic, clip, error_message, form};
+
 /// The message of the log line. The line names the kind, too.
 pub(crate) const FAILED: &str = "failed to send event";
-/// The content type of a form.
-pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
-/// Maximum characters of a response that an error quotes.
-const ERROR_CHARS_MAX: usize = 500;
 /// The longest delay that a response may request.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
@@ -139,19 +137,6 @@ impl Request {
         }
         self.header("Authorization", basic(user, password))
     }
-}
-
-/// The value of the header for basic authentication.
-pub(crate) fn basic(user: &str, password: &str) -> String {
-    use base64::Engine;
-    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
-}
-
-/// The body of a form.
-pub(crate) fn form(pairs: &[(&str, &str)]) -> String {
-    let mut query = Url::parse("http://form").expect("a valid URL");
-    query.query_pairs_mut().extend_pairs(pairs);
-    query.query().unwrap_or_default().to_owned()
 }
 
 /// Builds the request for an event, without side effects. `None` if the service is not notified of such events.
@@ -452,28 +437,6 @@ fn requested_wait(json: &Value) -> Option<Duration> {
     Duration::try_from_secs_f64(wait.as_f64()?).ok().map(|wait| wait.min(WAIT_MAX))
 }
 
-/// The error message in a service's response.
-pub(crate) fn error_message(json: &Value, body: &[u8]) -> String {
-    let fields = ["error", "message", "description", "detail", "errorMessages", "errors"];
-    let reasons = fields.into_iter().filter_map(|name| match json.get(name)? {
-        Value::String(text) => Some(text.clone()),
-        Value::Null => None,
-        other => Some(other.to_string()),
-    });
-    let reasons: Vec<String> = reasons.collect();
-    let text =
-        if reasons.is_empty() { String::from_utf8_lossy(body).trim().to_owned() } else { reasons.join(": ") };
-    clip(&text, ERROR_CHARS_MAX)
-}
-
-/// Truncates a string to `chars_max` characters, ending it with an ellipsis.
-pub(crate) fn clip(text: &str, chars_max: usize) -> String {
-    if text.chars().nth(chars_max).is_none() {
-        return text.to_owned();
-    }
-    text.chars().take(chars_max - 1).chain(['…']).collect()
-}
-
 /// Shortens an incident's ID to a service's limit. Different IDs stay different.
 pub(crate) fn short_id(id: &str, chars_max: usize) -> String {
     if id.chars().nth(chars_max).is_none() {
@@ -555,18 +518,6 @@ mod tests {
             ("http://x/", &["a/b", ""], "http://x/a%2Fb"),
         ] {
             assert_eq!(below(url, segments), Ok(expected.to_owned()));
-        }
-    }
-
-    #[test]
-    fn error_messages_are_extracted_from_responses() {
-        for (body, expected) in [
-            (r#"{"status":"invalid event","message":"bad","errors":["a","b"]}"#, r#"bad: ["a","b"]"#),
-            ("no_text\n", "no_text"),
-            ("{}", "{}"),
-        ] {
-            let json = serde_json::from_str(body).unwrap_or_default();
-            assert_eq!(error_message(&json, body.as_bytes()), expected);
         }
     }
 }

@@ -13,6 +13,7 @@ mod manual;
 mod mqtt;
 mod outbox;
 mod rate_limits;
+mod rotation;
 mod routed;
 mod routing_files;
 mod scripts;

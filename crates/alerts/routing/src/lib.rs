@@ -4,6 +4,7 @@ mod inhibition;
 mod intervals;
 mod matchers;
 mod routes;
+pub mod secret_files;
 pub mod secrets;
 mod section;
 mod severities;

@@ -100,6 +100,9 @@ impl Routes {
             _ => Err("expected alertmanager or level".to_owned()),
         });
 
+        // The `handler` crate reads this key.
+        file.value(crate::secret_files::KEY);
+
         let external_url = file.filled(Routes::URL_KEY);
         for key in IGNORED.iter() {
             file.ignore(key, "it does not affect notifications");

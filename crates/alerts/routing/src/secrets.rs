@@ -1,6 +1,6 @@
 //! The secrets in a routing file: responses and exports hide them, and a file that hides one keeps the stored value.
 
-use crate::Problem;
+use crate::{Problem, secret_files};
 use serde_json::Value;
 
 /// Stands for a secret in responses, errors and logs.
@@ -22,6 +22,9 @@ const ENDINGS: [&str; 10] = [
     "proxy_url",
     "token_url",
 ];
+
+/// Settings that are not secrets, but belong to one and may come from files too.
+pub const COMPANIONS: [&str; 2] = ["chat_id", "username"];
 
 /// `list` is the nearest key above, such as `slack_configs`.
 pub fn is_secret(list: &str, key: &str) -> bool {
@@ -72,6 +75,7 @@ fn hidden_like(value: &Value) -> Value {
 
 pub fn hidden(document: &Value) -> Value {
     let mut document = document.clone();
+    secret_files::take(&mut document);
     each_secret(&mut document, |_, value| *value = hidden_like(value));
     document
 }
@@ -79,6 +83,7 @@ pub fn hidden(document: &Value) -> Value {
 /// The file without secrets and without Farad's own keys, so that Alertmanager's tools can read it.
 pub fn for_alertmanager(document: &Value) -> Value {
     let mut document = document.clone();
+    secret_files::take(&mut document);
     each_secret(&mut document, |path, value| {
         *value = match path.last().map(String::as_str) {
             // Alertmanager does not count it as a secret.
@@ -131,42 +136,57 @@ fn predecessor(new: &[Value], at: usize, stored: &[Value]) -> Option<usize> {
     }
 }
 
-/// Replaces hidden secrets by those of `stored`. Receivers are found by name. Returns those that it lacks.
-pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
+/// The JSON pointer for keys and list indexes.
+pub fn pointer(path: &[String]) -> String {
+    path.iter().map(|key| format!("/{}", key.replace('~', "~0").replace('/', "~1"))).collect()
+}
+
+/// A secret that a file hides.
+pub(crate) struct Placeholder {
+    pub path: Vec<String>,
+    /// The corresponding place in the stored file, if that has its integration.
+    pub origin: Option<Vec<String>>,
+}
+
+/// Finds the hidden secrets of a file, and their places in `stored`. Receivers are found by name.
+pub(crate) fn hidden_secrets(document: &Value, stored: &Value) -> Vec<Placeholder> {
     let shown = hidden(document);
     let shown_before = hidden(stored);
-    let find = |path: &[String]| {
-        let (start, rest) = match path {
-            [top, receiver, list, at, rest @ ..] if top == "receivers" => {
-                let receiver = &shown[top][receiver.parse::<usize>().ok()?];
-                let before =
-                    stored[top].as_array()?.iter().position(|other| other["name"] == receiver["name"])?;
-                let entries = shown_before[top][before][list].as_array()?;
-                let at = predecessor(receiver[list].as_array()?, at.parse().ok()?, entries)?;
-                (&stored[top][before][list][at], rest)
-            }
-            _ => (stored, path),
-        };
-
-        rest.iter()
-            .try_fold(start, |value, key| value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?)))
+    let origin = |path: &[String]| match path {
+        [top, receiver, list, at, rest @ ..] if top == "receivers" => {
+            let receiver = &shown[top][receiver.parse::<usize>().ok()?];
+            let before =
+                stored[top].as_array()?.iter().position(|other| other["name"] == receiver["name"])?;
+            let entries = shown_before[top][before][list].as_array()?;
+            let at = predecessor(receiver[list].as_array()?, at.parse().ok()?, entries)?;
+            Some([&[top.clone(), before.to_string(), list.clone(), at.to_string()][..], rest].concat())
+        }
+        _ => Some(path.to_vec()),
     };
 
-    let mut missing = Vec::new();
-    each_secret(document, |path, value| {
-        if *value != hidden_like(value) {
-            return;
+    let mut found = Vec::new();
+    each_secret(&mut document.clone(), |path, value| {
+        if *value == hidden_like(value) {
+            found.push(Placeholder { path: path.to_vec(), origin: origin(path) });
         }
+    });
+    found
+}
 
-        match find(path) {
-            Some(secret) => *value = secret.clone(),
+/// Replaces hidden secrets by those of `stored`. Returns those that it lacks.
+pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
+    let mut missing = Vec::new();
+    for Placeholder { path, origin } in hidden_secrets(document, stored) {
+        let secret = origin.and_then(|origin| stored.pointer(&pointer(&origin)));
+        match secret.zip(document.pointer_mut(&pointer(&path))) {
+            Some((secret, value)) => *value = secret.clone(),
             None => {
                 let message =
                     format!("{HIDDEN} stands for a secret that this server does not have: provide it");
-                missing.push(Problem { path: path.to_vec(), message });
+                missing.push(Problem { path, message });
             }
         }
-    });
+    }
     missing
 }
 

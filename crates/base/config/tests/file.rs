@@ -291,6 +291,26 @@ fn warnings() {
 }
 
 #[test]
+fn a_store_has_one_complete_kind_of_credentials() {
+    for (keys, expected) in [
+        ("username='a'\npassword='b'\ntoken='c'", None),
+        ("username='a'\npassword-file='/b'", None),
+        ("oauth-token-url='https://a'\noauth-client-id='b'\noauth-client-secret-file='/c'", None),
+        ("sigv4-region='a'\nsigv4-role-arn='b'", None),
+        ("token='a'\ntoken-file='/b'", Some("token-file: cannot be combined with token")),
+        ("username='a'\nsigv4-region='b'", Some("sigv4-region: cannot be combined with username")),
+        ("password-file='/a'", Some("password-file: needs username")),
+        ("oauth-token-url='https://a'", Some("oauth-token-url: needs oauth-client-id")),
+        ("sigv4-role-arn='a'", Some("sigv4-role-arn: needs sigv4-region")),
+    ] {
+        let problems = load(&format!("[[prometheus]]\nurl='http://p'\n{keys}")).err().unwrap_or_default();
+        let found: Vec<_> =
+            problems.iter().filter_map(|problem| problem.split("prometheus[0].").last()).collect();
+        assert_eq!(found, expected.as_slice(), "{keys}");
+    }
+}
+
+#[test]
 fn checks_of_values() {
     let cases: &[(&str, &[&str])] = &[
         ("hostname=''", &["hostname: must be set"]),

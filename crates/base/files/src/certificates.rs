@@ -1,4 +1,4 @@
-//! Certificates of servers: read from PEM files, and again when the files change.
+//! Certificates: read from PEM files, and again when the files change.
 
 use crate::{SettingError, read_pem};
 use arc_swap::ArcSwap;
@@ -10,17 +10,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Shortest time between two checks for changed files.
+/// Shortest time between two checks for changed files, unless the reloader is eager, and between two warnings.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A value that is loaded from files, such as a TLS configuration, and reloaded when they change.
 pub struct Reloader<T, E> {
-    /// The port, for the log.
-    port: &'static str,
+    /// Who uses the files, for the log.
+    user: &'static str,
+    check_interval: Duration,
     files: Vec<PathBuf>,
     load: Box<dyn Fn() -> Result<T, E> + Send + Sync>,
     current: ArcSwap<T>,
     last_check: Mutex<LastCheck>,
+    last_warning: Mutex<Option<Instant>>,
 }
 
 /// The stamps of the files that were loaded last, and the time of the last check for changes.
@@ -33,16 +35,30 @@ struct LastCheck {
 pub type Stamp = (SystemTime, u64);
 
 impl<T, E: Display> Reloader<T, E> {
-    /// Loads for the first time. `port` names the port in the log, such as "the peer port".
+    /// Loads for the first time. `user` names the user of the files in the log, such as "the peer port".
     pub fn new(
-        port: &'static str,
+        user: &'static str,
         files: Vec<PathBuf>,
         load: impl Fn() -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Self, E> {
         // Taken before the files are read, so that a change in between is noticed later.
         let last_check = Mutex::new(LastCheck { stamps: stamps(&files), checked: Instant::now() });
         let current = ArcSwap::from_pointee(load()?);
-        Ok(Reloader { port, files, load: Box::new(load), current, last_check })
+        Ok(Reloader {
+            user,
+            check_interval: CHECK_INTERVAL,
+            files,
+            load: Box::new(load),
+            current,
+            last_check,
+            last_warning: Mutex::default(),
+        })
+    }
+
+    /// Checks the files for every connection. That suits a client, whose connections no stranger can multiply.
+    #[must_use]
+    pub fn eager(self) -> Self {
+        Reloader { check_interval: Duration::ZERO, ..self }
     }
 
     /// Reloads the files immediately. If they are unusable, the old content stays.
@@ -54,20 +70,28 @@ impl<T, E: Display> Reloader<T, E> {
     }
 
     /// Returns the content for the next connection. Loads changed files first, but looks at them at most every ten
-    /// seconds.
+    /// seconds, unless it is [eager](Self::eager).
     pub fn current(&self) -> Arc<T> {
         if self.changed() {
             match self.reload() {
-                Ok(()) => tracing::info!("the certificates of {} changed: loaded the new ones", self.port),
-                Err(error) => tracing::warn!(%error, "keeping the old certificates of {}", self.port),
+                Ok(()) => tracing::info!("the certificates of {} changed: loaded the new ones", self.user),
+                Err(error) => self.warn(&error),
             }
         }
         self.current.load_full()
     }
 
+    fn warn(&self, error: &E) {
+        let mut last_warning = self.last_warning.lock();
+        if last_warning.is_none_or(|time| time.elapsed() >= CHECK_INTERVAL) {
+            *last_warning = Some(Instant::now());
+            tracing::warn!(%error, "keeping the old certificates of {}", self.user);
+        }
+    }
+
     fn changed(&self) -> bool {
         let mut last_check = self.last_check.lock();
-        if last_check.checked.elapsed() < CHECK_INTERVAL {
+        if last_check.checked.elapsed() < self.check_interval {
             return false;
         }
         last_check.checked = Instant::now();

@@ -74,6 +74,14 @@ pub enum Target {
     Receiver,
 }
 
+/// What it means if a server processes a request twice.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repetition {
+    Harmless,
+    /// Harmless only for GET and the other methods that change nothing.
+    ByMethod,
+}
+
 impl Target {
     /// Checks an HTTP server at `host`, which is or resolves to `address`.
     pub fn check(self, host: &str, address: IpAddr) -> Result<(), Refusal> {
@@ -89,7 +97,7 @@ impl Target {
         host.parse().map_or(Ok(()), |address| self.check(host, address))
     }
 
-    async fn send(self, request: RequestBuilder) -> reqwest::Result<Response> {
+    async fn send(self, request: RequestBuilder, repetition: Repetition) -> reqwest::Result<Response> {
         let (client, request) = request.build_split();
         let mut request = request?;
         if let Err(refusal) = self.check_url(request.url()) {
@@ -98,7 +106,11 @@ impl Target {
         }
 
         crate::reachability::report_http(request.url());
-        let response = client.execute(request).await?;
+        let response = if repetition == Repetition::Harmless || request.method().is_safe() {
+            crate::pool::execute_idempotent(&client, request).await?
+        } else {
+            client.execute(request).await?
+        };
         crate::reachability::report_reached();
         Ok(response)
     }
@@ -108,14 +120,25 @@ fn check_receiver(host: &str, address: IpAddr) -> Result<(), Refusal> {
     if link_local::is_refused(host, address) { Err(Refusal::LinkLocal) } else { Ok(()) }
 }
 
-/// Sends a request, unless it would go to a blocked network.
+/// Sends a request, unless it would go to a blocked network. A GET is treated as by [`send_idempotent`].
 pub async fn send(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Configured.send(request).await
+    Target::Configured.send(request, Repetition::ByMethod).await
+}
+
+/// Like [`send`], for a request that may arrive twice. It is repeated once if a reused connection breaks before the response.
+pub async fn send_idempotent(request: RequestBuilder) -> reqwest::Result<Response> {
+    Target::Configured.send(request, Repetition::Harmless).await
 }
 
 /// Sends a request of a [client for receivers](crate::client_for_receivers), unless its address is blocked or link-local.
 pub async fn send_to_receiver(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Receiver.send(request).await
+    Target::Receiver.send(request, Repetition::ByMethod).await
+}
+
+/// Combines [`send_to_receiver`] and [`send_idempotent`]. Notifications do not use it: their retries record that they may have
+/// arrived.
+pub async fn send_idempotent_to_receiver(request: RequestBuilder) -> reqwest::Result<Response> {
+    Target::Receiver.send(request, Repetition::Harmless).await
 }
 
 /// Fails if a receiver's URL or `host:port` has a link-local address in place of a name. Names are not resolved.

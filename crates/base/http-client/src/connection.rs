@@ -21,7 +21,7 @@ impl From<Tls> for Connection {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Proxy {
-    /// `HTTPS_PROXY` and its relatives.
+    /// `HTTPS_PROXY` and its relatives, except for loopback addresses.
     #[default]
     FromEnvironment,
     None,
@@ -50,6 +50,6 @@ impl Proxy {
         };
         let headers: Option<HeaderMap> = headers.iter().map(header).collect();
         let headers = headers.ok_or("a header for the proxy has an invalid name or value")?;
-        Ok(builder.proxy(proxy.no_proxy(NoProxy::from_string(exceptions)).headers(headers)))
+        Ok(builder.no_proxy().proxy(proxy.no_proxy(NoProxy::from_string(exceptions)).headers(headers)))
     }
 }

@@ -1,4 +1,4 @@
-//! HTTP clients for everything that Farad calls: certificates, proxies, and error messages.
+//! HTTP clients for everything that Farad calls: certificates, proxies, access tokens, and error messages.
 
 mod blocked;
 mod connection;
@@ -7,16 +7,26 @@ mod fetched;
 mod identity;
 mod link_local;
 mod listed;
+pub mod oauth;
+mod pool;
+mod proxy;
 pub mod reachability;
+mod text;
 mod tls;
 mod unsupported;
 
-pub use blocked::{Refusal, block, check_link_local, resolve_receiver, send, send_to_receiver};
+pub use blocked::{
+    Refusal, block, check_link_local, resolve_receiver, send, send_idempotent, send_idempotent_to_receiver,
+    send_to_receiver,
+};
 pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
-pub use files::SettingError;
+pub use files::{Secret, SettingError};
 pub use identity::identity;
 pub use link_local::{allow_configured_hosts, allow_link_local, is_link_local};
+pub use pool::RenewingClient;
+pub use proxy::environment_proxy;
+pub use text::{FORM, basic, chain, clip, error_message, form};
 pub use tls::{Tls, Versions, crypto_provider, install_crypto_provider};
 pub use unsupported::with_handshake_advice;
 
@@ -65,7 +75,7 @@ pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, SettingError> {
     let mut builder = builder(tls.config()?, Target::Configured, redirects);
     if !proxy.is_empty() {
         let wrong = |error| format!("the proxy's URL {proxy:?}: {}", root_cause(&error));
-        builder = builder.proxy(reqwest::Proxy::all(proxy).map_err(wrong)?);
+        builder = builder.no_proxy().proxy(reqwest::Proxy::all(proxy).map_err(wrong)?);
     }
     Ok(finish(builder)?)
 }
@@ -77,8 +87,9 @@ pub fn client_without_redirects(tls: &Tls) -> Result<Client, SettingError> {
 
 fn builder(mut config: rustls::ClientConfig, target: Target, redirects: Policy) -> ClientBuilder {
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let mut builder = Client::builder()
+    let mut builder = pool::configure(Client::builder())
         .user_agent(AGENT)
+        .proxy(environment_proxy())
         .default_headers(header::HeaderMap::from_iter([(OUTBOUND, header::HeaderValue::from_static("1"))]))
         // Names of headers as Kapacitor writes them: simple receivers compare them letter by letter.
         .http1_title_case_headers()
@@ -87,8 +98,6 @@ fn builder(mut config: rustls::ClientConfig, target: Target, redirects: Policy) 
         .referer(false)
         .tcp_keepalive(Duration::from_secs(30))
         .connect_timeout(Duration::from_secs(30))
-        .pool_idle_timeout(Duration::from_secs(90))
-        .pool_max_idle_per_host(100)
         .tls_backend_preconfigured(config);
 
     if let Some(resolver) = Resolver::if_needed(target) {
@@ -105,8 +114,9 @@ fn finish(builder: ClientBuilder) -> Result<Client, String> {
 pub fn socket_client(path: &Path) -> Result<Client, String> {
     install_crypto_provider();
     // It never needs the certificates of the system, which may have none.
-    let builder = Client::builder().user_agent(AGENT).unix_socket(path).tls_certs_only([]);
-    builder.build().map_err(|error| format!("cannot make an HTTP client: {}", root_cause(&error)))
+    finish(
+        pool::configure(Client::builder()).user_agent(AGENT).no_proxy().unix_socket(path).tls_certs_only([]),
+    )
 }
 
 /// Follows only redirects that preserve the method and the body. After a 301 or 302, a POST would become a GET
@@ -273,6 +283,40 @@ mod tests {
             let response = client(&tls, None).expect("good files").get(&url).send().await;
             assert_eq!(response.is_ok(), good, "{response:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_client_uses_the_current_content_of_its_files() {
+        let directory = tempfile::tempdir().expect("a directory");
+        // The modification times differ even where the file system's clock is coarse.
+        let replace = |name: &str, text: &str, generation: u64| {
+            let path = file(&directory, name, text);
+            let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(generation);
+            std::fs::File::open(&path).and_then(|file| file.set_modified(modified)).expect("it exists");
+            path
+        };
+        let install = |server: &Signed, own: &Signed, generation| Tls {
+            ca: replace("ca", &server.cert.pem(), generation),
+            cert: replace("cert", &own.cert.pem(), generation),
+            key: replace("key", &own.signing_key.serialize_pem(), generation),
+            ..Tls::default()
+        };
+        let [old_server, old, new_server, new] = std::array::from_fn(|_| certificate());
+        let wants_old = serve(&old_server, &old).await;
+        let wants_new = serve(&new_server, &new).await;
+
+        let client = client(&install(&old_server, &old, 1), None).expect("good files");
+        let accepted = async || {
+            [client.get(&wants_old).send().await.is_ok(), client.get(&wants_new).send().await.is_ok()]
+        };
+        assert_eq!(accepted().await, [true, false]);
+
+        replace("key", &new.signing_key.serialize_pem(), 2);
+        replace("ca", "", 2);
+        assert_eq!(accepted().await, [true, false], "the files are half replaced");
+
+        install(&new_server, &new, 3);
+        assert_eq!(accepted().await, [false, true]);
     }
 
     #[tokio::test]

@@ -1,20 +1,18 @@
 //! Finds out whether an operation failed because it could not reach a server, whatever protocol it uses.
 
 use crate::blocked::{Target, resolve, resolve_receiver};
-use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::Url;
 use std::cell::Cell;
 use std::error::Error;
 use std::io;
 use std::pin::Pin;
-use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
 /// A server that accepts no connection and acknowledges no data for this long counts as unreachable.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
-type BoxError = Box<dyn Error + Send + Sync>;
+pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
 
 struct Observer {
     connect_timeout: Option<Duration>,
@@ -89,9 +87,7 @@ where
 
 /// Reports the server or the proxy of a request that has no response yet.
 pub(crate) fn report_http(url: &Url) {
-    static PROXIES: LazyLock<Matcher> = LazyLock::new(Matcher::from_system);
-    let proxy = url.as_str().parse().ok().and_then(|uri| PROXIES.intercept(&uri));
-    let proxy = proxy.and_then(|proxy| Url::parse(&proxy.uri().to_string()).ok());
+    let proxy = crate::proxy::proxy_for(url);
     let url = proxy.as_ref().unwrap_or(url);
     if let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) {
         report_unreachable(&format!("{host}:{port}"));

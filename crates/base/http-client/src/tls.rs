@@ -1,17 +1,20 @@
-//! Converts the `ssl-*` settings to a rustls configuration.
+//! Converts the `ssl-*` settings to a rustls configuration, whose handshakes use the current content of the files.
 
 use crate::unsupported::explain;
 use crate::{identity, listed};
 use files::SettingError;
-use rustls::client::WebPkiServerVerifier;
+use files::certificates::Reloader;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{ResolvesClientCert, Resumption, WebPkiServerVerifier};
 use rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
 };
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::Verifier;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The cryptography of TLS connections.
@@ -25,7 +28,8 @@ pub fn install_crypto_provider() {
     let _ = crypto_provider().install_default();
 }
 
-/// The `ssl-*` settings of a section. `ca`, `cert` and `key` are paths of PEM files, inline PEM, or empty.
+/// The `ssl-*` settings of a section. `ca`, `cert` and `key` are paths of PEM files, inline PEM, or empty. A file that
+/// changes is reloaded for the next connection, and while it is unusable its last content stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
     /// Certificate authorities to trust in place of the system's.
@@ -71,12 +75,33 @@ impl Tls {
             None => builder.with_root_certificates(RootCertStore::empty()),
         };
 
-        match (self.cert.is_empty(), self.key.is_empty()) {
-            (true, true) => return Ok(builder.with_no_client_auth()),
-            (false, false) => {}
+        let mut config = match (self.cert.is_empty(), self.key.is_empty()) {
+            (true, true) => builder.with_no_client_auth(),
+            (false, false) => {
+                let own = ClientCertificate(self.reloader(&[&self.cert, &self.key], Tls::own_certificate)?);
+                builder.with_client_cert_resolver(Arc::new(own))
+            }
             _ => return Err("a client certificate and its key must be given together".into()),
-        }
+        };
 
+        // A resumed session exchanges no certificates, and would keep the replaced ones in force.
+        if !paths(&[&self.ca, &self.cert, &self.key]).is_empty() {
+            config.resumption = Resumption::disabled();
+        }
+        Ok(config)
+    }
+
+    /// Calls `load` now, and again after a change of the files among `sources`.
+    fn reloader<T>(
+        &self,
+        sources: &[&str],
+        load: impl Fn(&Tls) -> Result<T, SettingError> + Send + Sync + 'static,
+    ) -> Result<Reloader<T, SettingError>, SettingError> {
+        let tls = self.clone();
+        Reloader::new("outgoing connections", paths(sources), move || load(&tls)).map(Reloader::eager)
+    }
+
+    fn own_certificate(&self) -> Result<Arc<SingleCertAndKey>, SettingError> {
         let unusable = |error: String| {
             format!(
                 "cannot use {} and {} as a certificate and its key: {error}",
@@ -88,7 +113,7 @@ impl Tls {
         let cert = certificates(&self.cert)?;
         let key = read(&self.key)?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
-        Ok(builder.with_client_cert_resolver(identity(cert, &key).map_err(unusable)?))
+        Ok(identity(cert, &key).map_err(unusable)?)
     }
 
     /// `None` if the system has no certificate authorities, and no others are given.
@@ -96,31 +121,18 @@ impl Tls {
         &self,
         provider: Arc<CryptoProvider>,
     ) -> Result<Option<CertificateCheck>, SettingError> {
-        let mut check = CertificateCheck {
-            authorities: None,
-            listed: Vec::new(),
-            name: None,
-            provider: provider.clone(),
-        };
-
+        let mut check = CertificateCheck { trust: None, name: None, provider: provider.clone() };
         if self.insecure_skip_verify {
             return Ok(Some(check));
         }
 
         if self.ca.is_empty() {
-            let Ok(system) = Verifier::new(provider) else { return Ok(None) };
-            check.authorities = Some(Arc::new(system));
-            // The system's verifier reads this file too, and ignores it if it is unusable.
-            let named = std::env::var("SSL_CERT_FILE").ok();
-            check.listed = named.and_then(|path| certificates(&path).ok()).unwrap_or_default();
+            let Ok(system) = self.reloader(&[], move |_| Trust::of_system(provider.clone())) else {
+                return Ok(None);
+            };
+            check.trust = Some(system);
         } else {
-            check.listed = certificates(&self.ca)?;
-            let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(check.listed.iter().cloned());
-            let listed = WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build();
-            let listed = listed
-                .map_err(|_| format!("{} holds no certificate authority in PEM form", label(&self.ca)))?;
-            check.authorities = Some(listed);
+            check.trust = Some(self.reloader(&[&self.ca], move |tls| Trust::of(&tls.ca, provider.clone()))?);
         }
 
         if !self.server_name.is_empty() {
@@ -143,6 +155,10 @@ fn is_inline(source: &str) -> bool {
     source.contains("-----BEGIN")
 }
 
+fn paths(sources: &[&str]) -> Vec<PathBuf> {
+    sources.iter().filter(|source| !source.is_empty() && !is_inline(source)).map(PathBuf::from).collect()
+}
+
 /// Names a source in errors. Inline PEM is not quoted, because it may be a private key.
 fn label(source: &str) -> &str {
     if is_inline(source) { "the inline PEM" } else { source }
@@ -156,13 +172,51 @@ fn read(path: &str) -> Result<Vec<u8>, SettingError> {
     files::read_pem(path).map_err(|error| SettingError::from(error).context(format!("cannot read {path}")))
 }
 
+#[derive(Debug)]
+struct ClientCertificate(Reloader<Arc<SingleCertAndKey>, SettingError>);
+
+impl ResolvesClientCert for ClientCertificate {
+    fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.0.current().resolve(issuers, schemes)
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+/// The certificates that a client trusts.
+struct Trust {
+    authorities: Arc<dyn ServerCertVerifier>,
+    /// The certificates of the CA file, which a server may also present as its own.
+    listed: Vec<CertificateDer<'static>>,
+}
+
+impl Trust {
+    fn of_system(provider: Arc<CryptoProvider>) -> Result<Trust, SettingError> {
+        let authorities = Arc::new(Verifier::new(provider).map_err(|error| error.to_string())?);
+        // The system's verifier reads this file too, and ignores it if it is unusable.
+        let named = std::env::var("SSL_CERT_FILE").ok();
+        let listed = named.and_then(|path| certificates(&path).ok()).unwrap_or_default();
+        Ok(Trust { authorities, listed })
+    }
+
+    fn of(ca: &str, provider: Arc<CryptoProvider>) -> Result<Trust, SettingError> {
+        let listed = certificates(ca)?;
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(listed.iter().cloned());
+        let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), provider)
+            .build()
+            .map_err(|_| format!("{} holds no certificate authority in PEM form", label(ca)))?;
+        Ok(Trust { authorities, listed })
+    }
+}
+
 /// Checks the certificate of a server, and that the server has its key.
 #[derive(Debug)]
 struct CertificateCheck {
     /// `None` accepts any certificate.
-    authorities: Option<Arc<dyn ServerCertVerifier>>,
-    /// The certificates of the CA file, which a server may also present as its own.
-    listed: Vec<CertificateDer<'static>>,
+    trust: Option<Reloader<Trust, SettingError>>,
     /// The name that the certificate must have in place of the host.
     name: Option<ServerName<'static>>,
     provider: Arc<CryptoProvider>,
@@ -175,7 +229,7 @@ impl CertificateCheck {
         cert: &CertificateDer<'_>,
         verify: impl FnOnce(&WebPkiSupportedAlgorithms) -> Result<HandshakeSignatureValid, Error>,
     ) -> Result<HandshakeSignatureValid, Error> {
-        if self.authorities.is_none() {
+        if self.trust.is_none() {
             return Ok(HandshakeSignatureValid::assertion());
         }
         verify(&self.provider.signature_verification_algorithms)
@@ -192,15 +246,16 @@ impl ServerCertVerifier for CertificateCheck {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some(authorities) = &self.authorities else { return Ok(ServerCertVerified::assertion()) };
+        let Some(trust) = &self.trust else { return Ok(ServerCertVerified::assertion()) };
+        let trust = trust.current();
         let name = self.name.as_ref().unwrap_or(name);
-        let verified = match authorities.verify_server_cert(cert, intermediates, name, ocsp, now) {
-            Err(error) if self.listed.contains(cert) => {
+        let verified = match trust.authorities.verify_server_cert(cert, intermediates, name, ocsp, now) {
+            Err(error) if trust.listed.contains(cert) => {
                 listed::verify(cert, name, error).map(|()| ServerCertVerified::assertion())
             }
             verified => verified,
         };
-        verified.map_err(|error| explain(error, cert, intermediates.iter().chain(&self.listed)))
+        verified.map_err(|error| explain(error, cert, intermediates.iter().chain(&trust.listed)))
     }
 
     fn verify_tls12_signature(
@@ -223,7 +278,7 @@ impl ServerCertVerifier for CertificateCheck {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let mut schemes = self.provider.signature_verification_algorithms.supported_schemes();
-        if self.authorities.is_none() {
+        if self.trust.is_none() {
             schemes.push(SignatureScheme::ECDSA_NISTP521_SHA512);
         }
         schemes

@@ -126,6 +126,8 @@ objects! {
     NewRoutingTree {
         #[schemars(example = serde_json::json!({ "route": { "receiver": "none" }, "receivers": [{ "name": "none" }] }))]
         config: Value as "Map<String, Value>",
+        /// The absolute paths of the files that the secrets in `config` come from, by the JSON pointers of those secrets.
+        secret_files: BTreeMap<String, String> as "Option<BTreeMap<String, String>>" omit "BTreeMap::is_empty",
         dry_run: bool as "Option<bool>",
     }
 

@@ -64,12 +64,12 @@ impl Actor {
     }
 
     /// Refuses to replace a tree.
-    pub async fn create_routes(&self, document: serde_json::Value) -> Result<(), ApiError> {
+    pub async fn create_routes(&self, mut document: serde_json::Value) -> Result<(), ApiError> {
         self.authorize(&Method::PUT, "/alerts/routes")?;
         if self.engine().catalog().routes().is_some() {
             return Err(ApiError::invalid("a routing tree exists already"));
         }
-        self.admit_routes(&document)?;
+        self.admit_routes(&mut document)?;
         self.engine().set_routes(document, false).await?;
         Ok(())
     }

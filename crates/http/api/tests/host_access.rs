@@ -110,6 +110,31 @@ async fn a_remote_client_edits_a_definition_unless_it_changes_the_program() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_local_client_that_knows_a_secret_has_its_file_reread() {
+    let server = Fixture::start(0).await;
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, "s3cret").expect("written");
+    let tree = |key: &str| {
+        let receivers = json!([{"name": "a", "pagerduty_configs": [{"routing_key": key}]}]);
+        let files = json!({"/receivers/0/pagerduty_configs/0/routing_key": file.path()});
+        json!({"config": {"route": {"receiver": "a"}, "receivers": receivers}, "secret-files": files})
+    };
+    let is_reread = |response: Response| {
+        assert_accepted(&response);
+        response.text().contains("reread-files")
+    };
+
+    assert!(!is_reread(remote(&server, "PUT", "/alerts/routes", &tree("s3cret")).await));
+    assert!(!is_reread(local(&server, "PUT", "/alerts/routes", &tree("guess")).await));
+    assert!(is_reread(local(&server, "PUT", "/alerts/routes", &tree("s3cret")).await));
+
+    let export = server.get("/kapacitor/v1/alerts/routes").await;
+    let export: Value = serde_json::from_str(&export.text()).expect("JSON");
+    assert!(export["config"].get("secret_files").is_none(), "{export}");
+    assert!(is_reread(remote(&server, "PUT", "/alerts/routes", &json!({"config": export["config"]})).await));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn variables_and_templates_do_not_hide_a_program() {
     let server = Fixture::start(0).await;
     let template = |handler: &str| format!("var target string\n{}", alert(handler));

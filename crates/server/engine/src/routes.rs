@@ -4,8 +4,10 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use alert_types::notification::Urgency;
 use catalog::Command;
+use routing::secret_files::{self, SecretFiles};
 use routing::{BYTES_MAX, Routes, secrets};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 pub struct AppliedRoutes {
     /// Whether the tree differs from the previous one.
@@ -14,10 +16,13 @@ pub struct AppliedRoutes {
     pub warnings: Vec<String>,
     /// About what the installation adds to the file.
     pub notice: Option<&'static str>,
+    /// The paths of the secrets' files that members reread.
+    pub reread: BTreeSet<String>,
 }
 
 impl Engine {
-    /// Checks a tree, and replaces the current one unless `is_dry_run`.
+    /// Checks a tree, and replaces the current one unless `is_dry_run`. The caller has removed the
+    /// [files of secrets](secret_files) that its client may not have the server read.
     pub async fn set_routes(
         &self,
         mut document: Value,
@@ -29,11 +34,23 @@ impl Engine {
             (catalog.routes().cloned(), catalog.alerting().urgency)
         };
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
+        let offered = secret_files::take(&mut document);
         let given = document.clone();
         let mut errors = secrets::restore(&mut document, stored);
         errors.extend(handler::receivers::moved_secrets(&given, &document, stored));
-        let bytes = document.to_string().len();
 
+        // A member of version 5 would show the files in exports, and then refuse those.
+        let can_store_files = self.cluster.is_none() || self.catalog().has_version_6();
+        let mut files = if can_store_files {
+            handler::receivers::confirm_files(&document, offered, stored)
+        } else {
+            SecretFiles::new()
+        };
+        files.extend(secret_files::of_hidden_secrets(&given, stored));
+        let reread = files.values().cloned().collect();
+        secret_files::put(&mut document, files);
+
+        let bytes = document.to_string().len();
         if bytes > BYTES_MAX {
             return Err(TaskError::Invalid(format!(
                 "the tree has {bytes} bytes, and {BYTES_MAX} are allowed"
@@ -69,7 +86,7 @@ impl Engine {
 
         let notice = routes.inherits_urgency().then(|| urgency_notice(urgency));
         let warnings = findings.warnings.iter().map(ToString::to_string).collect();
-        Ok(AppliedRoutes { differs, warnings, notice })
+        Ok(AppliedRoutes { differs, warnings, notice, reread })
     }
 
     /// Deletes the tree; a missing one is no error.

@@ -2,9 +2,9 @@
 
 use super::profile::Profile;
 use super::signature::Keys;
-use super::{Api, Settings, element, signature};
+use super::{Api, Settings, element};
 use crate::Environment;
-use http_client::fetch;
+use http_client::{FORM, fetch};
 use jiff::{Timestamp, ToSpan};
 use limits::Failure;
 use reqwest::{Client, RequestBuilder, Url};
@@ -135,7 +135,7 @@ impl Credentials {
                 assumed.map_err(|why| format!("cannot assume the role of the web identity: {why}"))
             }
             None => self.of_role(client).await.map_err(|why| {
-                format!("there are no keys for AWS in [[ec2]], in AWS_ACCESS_KEY_ID or in ~/.aws/credentials, and no role has any: {why}")
+                format!("there are no keys for AWS in the configuration, in AWS_ACCESS_KEY_ID or in ~/.aws/credentials, and no role has any: {why}")
             }),
         }
     }
@@ -173,8 +173,7 @@ impl Credentials {
         let parameters =
             [("RoleArn", &*role), ("RoleSessionName", &*session), ("WebIdentityToken", token.trim())];
         let form = STS.form(&url, "AssumeRoleWithWebIdentity", &parameters);
-        let response =
-            fetch(client.post(url).header("Content-Type", signature::CONTENT_TYPE).body(form)).await?;
+        let response = fetch(client.post(url).header("Content-Type", FORM).body(form)).await?;
         RoleKeys::from_sts(super::text(&response))
     }
 

@@ -1,11 +1,14 @@
-//! Requests to the query APIs of AWS, such as that of EC2. They are signed with the keys that AWS' own tools would use.
+//! Requests to the query APIs of AWS, such as that of EC2, and signatures for its other APIs. Both use the keys that AWS' own
+//! tools would use.
 
 mod credentials;
 mod profile;
 mod signature;
 
+pub use signature::Post;
+
 use credentials::{Cache, Credentials, RoleKeys, STS};
-use http_client::{FetchedResponse, Tls, fetch};
+use http_client::{FORM, FetchedResponse, Tls, fetch};
 use jiff::Timestamp;
 use limits::Failure;
 use reqwest::{Client, Url};
@@ -68,20 +71,49 @@ pub struct Role {
 /// An API in one region.
 pub struct Aws {
     api: Api,
-    pub region: String,
     url: Url,
+    signer: Signer,
+}
+
+impl Aws {
+    pub fn new(api: Api, settings: Settings, environment: Box<Environment>) -> Result<Aws, String> {
+        let url = api.url(&settings.region, &*environment)?;
+        Ok(Aws { api, url, signer: Signer::new(settings, environment)? })
+    }
+
+    #[must_use]
+    pub fn with_client(self, client: Client) -> Aws {
+        Aws { signer: Signer { client, ..self.signer }, ..self }
+    }
+
+    #[must_use]
+    pub fn with_role(self, role: Option<Role>) -> Aws {
+        Aws { signer: self.signer.with_role(role), ..self }
+    }
+
+    pub fn region(&self) -> &str {
+        &self.signer.region
+    }
+
+    /// Calls an action, and returns the XML of the response.
+    pub async fn call(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
+        let keys = self.signer.keys().await.map_err(Failure::Permanent)?;
+        self.signer.post((self.api, &self.url), &keys, action, parameters).await
+    }
+}
+
+/// Finds and renews the keys for one region, and signs requests with them.
+pub struct Signer {
+    region: String,
     client: Client,
     credentials: Credentials,
     role: Option<(Role, Cache)>,
 }
 
-impl Aws {
-    pub fn new(api: Api, settings: Settings, environment: Box<Environment>) -> Result<Aws, String> {
-        let region = settings.region.clone();
-        Ok(Aws {
-            api,
-            url: api.url(&region, &*environment)?,
-            region,
+impl Signer {
+    pub fn new(settings: Settings, environment: Box<Environment>) -> Result<Signer, String> {
+        Ok(Signer {
+            region: settings.region.clone(),
             client: http_client::client(&Tls::default(), None)?,
             credentials: Credentials::new(settings, environment),
             role: None,
@@ -89,22 +121,23 @@ impl Aws {
     }
 
     #[must_use]
-    pub fn with_client(self, client: Client) -> Aws {
-        Aws { client, ..self }
+    pub fn with_role(self, role: Option<Role>) -> Signer {
+        Signer { role: role.map(|role| (role, Cache::default())), ..self }
     }
 
-    #[must_use]
-    pub fn with_role(self, role: Option<Role>) -> Aws {
-        Aws { role: role.map(|role| (role, Cache::default())), ..self }
+    /// The headers that authenticate a request to a service, such as `aps`.
+    pub async fn sign(&self, service: &str, post: Post<'_>) -> Result<Vec<(&'static str, String)>, String> {
+        let keys = self.keys().await?;
+        let scope = signature::Scope { region: &self.region, service };
+        Ok(signature::headers(post, &keys, scope, Timestamp::now()))
     }
 
-    /// Calls an action, and returns the XML of the response.
-    pub async fn call(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
-        let mut keys = self.credentials.get(&self.client).await.map_err(Failure::Permanent)?;
-        if let Some((role, cache)) = &self.role {
-            keys = cache.get(self.assume(role, &keys)).await.map_err(Failure::Permanent)?;
+    async fn keys(&self) -> Result<Keys, String> {
+        let keys = self.credentials.get(&self.client).await?;
+        match &self.role {
+            Some((role, cache)) => cache.get(self.assume(role, &keys)).await,
+            None => Ok(keys),
         }
-        self.post((self.api, &self.url), &keys, action, parameters).await
     }
 
     async fn assume(&self, role: &Role, keys: &Keys) -> Result<RoleKeys, String> {
@@ -127,7 +160,8 @@ impl Aws {
         let body = api.form(url, action, parameters);
         let mut request = self.client.post(url.clone());
         let to = signature::Scope { region: &self.region, service: api.service };
-        for (name, value) in signature::headers(url, &body, keys, to, Timestamp::now()) {
+        let post = Post { url, content_type: FORM, body: body.as_bytes() };
+        for (name, value) in signature::headers(post, keys, to, Timestamp::now()) {
             request = request.header(name, value);
         }
 

@@ -7,7 +7,7 @@ mod response;
 mod store;
 mod written;
 
-pub use client::ClientSettings;
+pub use client::{ClientSettings, Credentials};
 pub use response::RangeSeries;
 pub use store::{Settings, Store, Stores};
 pub(crate) use written::WrittenSeries;

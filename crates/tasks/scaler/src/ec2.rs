@@ -21,7 +21,7 @@ impl Ec2 {
         match capacity {
             Some(replicas) => Ok(ResourceState { replicas, state: Value::Null }),
             None => {
-                Err(Failure::Permanent(format!("there is no such Auto Scaling Group in {}", self.0.region)))
+                Err(Failure::Permanent(format!("there is no such Auto Scaling Group in {}", self.0.region())))
             }
         }
     }

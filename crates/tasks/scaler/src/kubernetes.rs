@@ -16,8 +16,8 @@ pub struct Kubernetes {
     token: Token,
     /// Path of the certificate authorities. Empty for those of the system.
     ca: String,
-    /// The client, and the certificate authorities that it was made with.
-    client: Mutex<Option<(Vec<u8>, Client)>>,
+    /// Made on first use, because `ca` may not exist before.
+    client: Mutex<Option<Client>>,
 }
 
 enum Token {
@@ -104,16 +104,13 @@ impl Kubernetes {
     }
 
     fn client(&self) -> Result<Client, String> {
-        let ca = if self.ca.is_empty() { Vec::new() } else { read(Path::new(&self.ca))? };
         let mut known = self.client.lock();
-        if let Some((cached_ca, client)) = &*known
-            && *cached_ca == ca
-        {
+        if let Some(client) = &*known {
             return Ok(client.clone());
         }
 
         let client = http_client::client(&Tls { ca: self.ca.clone(), ..Tls::default() }, None)?;
-        *known = Some((ca, client.clone()));
+        *known = Some(client.clone());
         Ok(client)
     }
 }

@@ -69,6 +69,14 @@ impl Lane {
         self.changed.notify_one();
     }
 
+    /// Rebuilds the handler if one of its secrets was rotated. The files are read without the lock.
+    pub(super) fn refresh(&self, handlers: &Handlers) {
+        let handler = self.queue.lock().handler.as_ref().ok().cloned();
+        if handler.is_some_and(|handler| handler.is_outdated()) {
+            self.queue.lock().rebuild(handlers);
+        }
+    }
+
     pub(super) fn cancel(&self, id: DeliveryId) {
         let mut queue = self.queue.lock();
         if queue.in_flight.contains(&id) {

@@ -62,9 +62,11 @@ pub(super) async fn observed_attempt(
 ) -> (Result<(), DeliveryError>, Option<String>) {
     let (result, unreachable) =
         http_client::reachability::observe(connect_timeout, attempt(delivery, handler, retry)).await;
-    let may_fail_over = result
-        .as_ref()
-        .is_err_and(|error| error.retryable && error.retry_after.is_none() && error.reached.is_empty());
+    let may_fail_over = result.as_ref().is_err_and(|error| {
+        // The wait after a failed login still applies, but another member may have a newer password.
+        let is_paused = error.retry_after.is_some() && !error.is_login_failure;
+        error.retryable && !is_paused && error.reached.is_empty()
+    });
     (result, if may_fail_over { unreachable } else { None })
 }
 
@@ -116,6 +118,7 @@ pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
     let mut place: Option<Place> = None;
     let mut turn: Option<Turn> = None;
     loop {
+        lane.refresh(&shared.handlers.load());
         match lane.next(shared.closing.load(Ordering::Acquire), turn.as_ref()) {
             Step::Report(reports) => {
                 for report in reports {

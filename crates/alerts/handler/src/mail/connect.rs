@@ -3,12 +3,12 @@
 use super::stream::{EncryptedStream, duplicate};
 use super::{Security, Server, code, failed};
 use crate::http::{Clients, chain};
-use crate::oauth::Tokens;
 use crate::web::FAILED;
 use crate::{BuildError, DeliveryError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
+use http_client::oauth::Tokens;
 use lettre::transport::smtp;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection as Connection, AsyncTokioStream};
@@ -31,7 +31,7 @@ pub(super) struct Connector {
     pub server: Server,
     hello: ClientId,
     /// Built on first use, because it loads the system's certificates.
-    tls: OnceLock<Result<Arc<ClientConfig>, String>>,
+    tls: OnceLock<Arc<ClientConfig>>,
     tokens: Option<Tokens>,
 }
 
@@ -59,14 +59,14 @@ impl Connector {
         if !self.server.username.is_empty() {
             let token = match &self.tokens {
                 Some(tokens) => {
-                    Some(tokens.get().await.map_err(|why| DeliveryError::retryable(FAILED, why))?)
+                    Some(tokens.get().await.map_err(|why| DeliveryError::retryable(FAILED, why).at_login())?)
                 }
                 None => None,
             };
 
             self.log_in(&mut connection, token).await.map_err(|error| DeliveryError {
                 retry_after: error.is_permanent().then_some(LOGIN_RETRY),
-                ..smtp_failed(error)
+                ..smtp_failed(error).at_login()
             })?;
         }
         Ok(connection)
@@ -110,15 +110,21 @@ impl Connector {
     }
 
     async fn encrypt(&self, socket: TcpStream) -> Result<EncryptedStream, DeliveryError> {
-        let Server { tls, versions, host, .. } = &self.server;
-        let config = self.tls.get_or_init(|| {
-            let config = tls.config_for(*versions);
-            config.map(Arc::new).map_err(|error| format!("cannot prepare TLS for the mail server: {error}"))
-        });
-        let config = config.clone().map_err(|why| DeliveryError::retryable(FAILED, why))?;
-
+        let Server { tls, host, .. } = &self.server;
         let name = if tls.server_name.is_empty() { host } else { &tls.server_name };
-        EncryptedStream::handshake(socket, config, name).await.map_err(io_failed)
+        EncryptedStream::handshake(socket, self.tls_config()?, name).await.map_err(io_failed)
+    }
+
+    /// A failure is not remembered, because a missing file may appear.
+    fn tls_config(&self) -> Result<Arc<ClientConfig>, DeliveryError> {
+        if let Some(config) = self.tls.get() {
+            return Ok(config.clone());
+        }
+
+        let config = self.server.tls.config_for(self.server.versions).map_err(|error| {
+            DeliveryError::retryable(FAILED, format!("cannot prepare TLS for the mail server: {error}"))
+        })?;
+        Ok(self.tls.get_or_init(|| Arc::new(config)).clone())
     }
 
     async fn log_in(&self, connection: &mut Connection, token: Option<String>) -> Result<(), smtp::Error> {

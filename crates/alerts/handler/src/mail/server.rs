@@ -1,8 +1,8 @@
 //! The settings of a mail server.
 
 use crate::BuildError;
-use crate::oauth::{Grant, MARGIN};
 use config::Config;
+use http_client::oauth::{Grant, MARGIN};
 use http_client::{Tls, Versions};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Server {
                 setting: "oauth-token-url",
                 url: settings.oauth_token_url,
                 id: settings.oauth_client_id,
-                secret: settings.oauth_client_secret,
+                secret: settings.oauth_client_secret.into(),
                 scopes: settings.oauth_scopes,
                 margin: MARGIN,
                 ..Grant::default()

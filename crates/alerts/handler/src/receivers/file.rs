@@ -2,12 +2,14 @@
 
 use crate::Secrets;
 use files::{Document, Lines};
-use routing::secrets::is_secret;
+use routing::secret_files::{self, SecretFiles};
+use routing::secrets::{COMPANIONS, is_secret, pointer};
 use routing::{Findings, Problem, Routes};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
-/// Reads and checks a routing file. `path` locates its templates and secrets. The error has one line for each problem.
+/// Reads and checks a routing file. `path` locates its templates and secrets, whose files the document
+/// [records](secret_files). The error has one line for each problem.
 pub fn read(text: &str, path: &Path, warnings: &mut Vec<String>) -> Result<Value, String> {
     read_with(text, path, Secrets::ReadFor(path), warnings)
 }
@@ -19,11 +21,12 @@ pub fn read_with(
     warnings: &mut Vec<String>,
 ) -> Result<Value, String> {
     let mut document = document(text, warnings)?;
-    let mut of_secrets = Findings::default();
+    let mut inliner = Inliner { secrets, findings: Findings::default(), files: SecretFiles::new() };
     let directory = path.parent().unwrap_or(Path::new(""));
-    inline_secrets(&mut document, &mut Vec::new(), secrets, &mut of_secrets);
-    warnings.extend(located(text, &of_secrets.warnings));
-    let mut problems = of_secrets.errors;
+    inliner.inline_secrets(&mut document, &mut Vec::new());
+    secret_files::put(&mut document, inliner.files);
+    warnings.extend(located(text, &inliner.findings.warnings));
+    let mut problems = inliner.findings.errors;
 
     if let Some(Value::Array(entries)) = document.get_mut("templates") {
         *entries = inline_templates(entries, directory, &mut problems, warnings);
@@ -69,72 +72,98 @@ fn located(text: &str, problems: &[Problem]) -> Vec<String> {
     problems.into_iter().map(describe).collect()
 }
 
-/// Settings that are not secrets, but may come from files too.
-const READ_FROM_FILES: [&str; 2] = ["chat_id", "username"];
-
 /// Replaces `password_file` and `password_env` by `password`, and so on.
-fn inline_secrets(value: &mut Value, path: &mut Vec<String>, secrets: Secrets<'_>, findings: &mut Findings) {
-    let children: Vec<(String, &mut Value)> = match value {
-        Value::Array(items) => {
-            items.iter_mut().enumerate().map(|(at, item)| (at.to_string(), item)).collect()
-        }
-        Value::Object(fields) => {
-            if path.first().is_some_and(|top| top == "global" || top == "receivers") {
-                resolve_references(fields, path, secrets, findings);
-            }
-            fields.iter_mut().map(|(key, field)| (key.clone(), field)).collect()
-        }
-        _ => return,
-    };
+struct Inliner<'a> {
+    secrets: Secrets<'a>,
+    findings: Findings,
+    /// The files that were read.
+    files: SecretFiles,
+}
 
-    for (key, child) in children {
-        path.push(key);
-        inline_secrets(child, path, secrets, findings);
-        path.pop();
+impl Inliner<'_> {
+    fn inline_secrets(&mut self, value: &mut Value, path: &mut Vec<String>) {
+        let children: Vec<(String, &mut Value)> = match value {
+            Value::Array(items) => {
+                items.iter_mut().enumerate().map(|(at, item)| (at.to_string(), item)).collect()
+            }
+            Value::Object(fields) => {
+                if path.first().is_some_and(|top| top == "global" || top == "receivers") {
+                    self.inline_settings(fields, path);
+                    self.inline_header(fields, path);
+                }
+                fields.iter_mut().map(|(key, field)| (key.clone(), field)).collect()
+            }
+            _ => return,
+        };
+
+        for (key, child) in children {
+            path.push(key);
+            self.inline_secrets(child, path);
+            path.pop();
+        }
+    }
+
+    fn inline_settings(&mut self, fields: &mut Map<String, Value>, path: &[String]) {
+        let list = path.iter().rev().find(|key| key.parse::<usize>().is_err()).map_or("", String::as_str);
+        for key in fields.keys().cloned().collect::<Vec<_>>() {
+            let Some(setting) = key.strip_suffix("_file").or(key.strip_suffix("_env")) else { continue };
+            let is_companion =
+                COMPANIONS.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
+            // Only members read the files of TLS.
+            let is_uploaded = is_companion || (is_secret(list, setting) && !list.ends_with("tls_config"));
+            if !is_uploaded {
+                continue;
+            }
+
+            let reference = fields.shift_remove(&key).unwrap_or_default();
+            let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) else {
+                continue;
+            };
+            let place = below(path, &[setting]);
+            let secret = self.resolve(below(path, &[&key]), reference, &place);
+            if fields.insert(setting.to_owned(), secret).is_some_and(|value| !value.is_null() && value != "")
+            {
+                self.findings
+                    .warnings
+                    .push(Problem { path: place, message: format!("ignored: {key} replaces it") });
+            }
+        }
+    }
+
+    /// Appends the content of a header's `files` to its `secrets`.
+    fn inline_header(&mut self, fields: &mut Map<String, Value>, path: &[String]) {
+        if path.iter().rev().nth(1).is_some_and(|key| key == "http_headers")
+            && let Some(Value::Array(files)) = fields.shift_remove("files")
+            && let Value::Array(values) = fields.entry("secrets").or_insert(json!([]))
+        {
+            for file in files {
+                let place = below(path, &["secrets", &values.len().to_string()]);
+                values.push(self.resolve(below(path, &["files"]), file.as_str().unwrap_or_default(), &place));
+            }
+        }
+    }
+
+    /// The secret that the key at `path` refers to. `place` is where the document will have it.
+    fn resolve(&mut self, path: Vec<String>, reference: &str, place: &[String]) -> Value {
+        let text = if path.last().is_some_and(|key| key.ends_with("_env")) {
+            self.files.remove(&pointer(place));
+            self.secrets.environment(reference)
+        } else {
+            // Symbolic links stay unresolved, because Kubernetes rotates a secret by replacing one.
+            let file = self.secrets.locate(reference).and_then(|file| std::path::absolute(file).ok());
+            self.files.extend(file.map(|file| (pointer(place), file.to_string_lossy().into_owned())));
+            self.secrets.file(reference)
+        };
+
+        Value::from(text.unwrap_or_else(|message| {
+            self.findings.errors.push(Problem { path, message });
+            routing::secrets::HIDDEN.to_owned()
+        }))
     }
 }
 
-fn resolve_references(
-    fields: &mut Map<String, Value>,
-    path: &[String],
-    secrets: Secrets<'_>,
-    findings: &mut Findings,
-) {
-    let Findings { errors, warnings } = findings;
-    let list = path.iter().rev().find(|key| key.parse::<usize>().is_err()).map_or("", String::as_str);
-    let mut resolve = |key: &str, reference: &str| {
-        let text =
-            if key.ends_with("_env") { secrets.environment(reference) } else { secrets.file(reference) };
-        Value::from(text.unwrap_or_else(|message| {
-            errors.push(Problem { path: [path, &[key.to_owned()]].concat(), message });
-            routing::secrets::HIDDEN.to_owned()
-        }))
-    };
-
-    for key in fields.keys().cloned().collect::<Vec<_>>() {
-        let Some(setting) = key.strip_suffix("_file").or(key.strip_suffix("_env")) else { continue };
-        let is_plain =
-            READ_FROM_FILES.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
-
-        // Members read the files of TLS themselves, so that certificates can be renewed.
-        if is_plain || (is_secret(list, setting) && !list.ends_with("tls_config")) {
-            let reference = fields.shift_remove(&key).unwrap_or_default();
-            if let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) {
-                let replaced = fields.insert(setting.to_owned(), resolve(&key, reference));
-                if replaced.is_some_and(|value| !value.is_null() && value != "") {
-                    let message = format!("ignored: {key} replaces it");
-                    warnings.push(Problem { path: [path, &[setting.to_owned()]].concat(), message });
-                }
-            }
-        }
-    }
-
-    if path.iter().rev().nth(1).is_some_and(|key| key == "http_headers")
-        && let Some(Value::Array(files)) = fields.shift_remove("files")
-        && let Value::Array(values) = fields.entry("secrets").or_insert(json!([]))
-    {
-        values.extend(files.iter().map(|file| resolve("files", file.as_str().unwrap_or_default())));
-    }
+fn below(path: &[String], keys: &[&str]) -> Vec<String> {
+    path.iter().cloned().chain(keys.iter().map(|key| (*key).to_owned())).collect()
 }
 
 /// Replaces each glob pattern by the names and contents of its files.

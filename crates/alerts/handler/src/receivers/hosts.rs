@@ -170,7 +170,11 @@ impl<'a> Integration<'a> {
 }
 
 /// The key of an integration for which it uses a key of `global`, if it does. `own` has the integration's settings.
-fn inherited_as<'k>(kind: &str, key: &'k str, own: Option<&Map<String, Value>>) -> Option<&'k str> {
+pub(super) fn inherited_as<'k>(
+    kind: &str,
+    key: &'k str,
+    own: Option<&Map<String, Value>>,
+) -> Option<&'k str> {
     let is_set =
         |name: &str| own.and_then(|own| own.get(name)).is_some_and(|value| !value.is_null() && *value != "");
     if key == HTTP_CONFIG {

@@ -3,12 +3,12 @@
 use super::Sender;
 use super::group::Group;
 use super::settings::Settings;
-use crate::oauth::{Assertion, Grant, MARGIN};
 use crate::secrets::HIDDEN;
 use crate::transport::TransportSettings;
 use crate::web::{Request, Rules, Web, basic, by_status};
 use crate::{DeliveryError, Retry};
 use alert_types::Delivery;
+use http_client::oauth::{Assertion, Grant, MARGIN};
 use http_client::{Connection, Proxy, Tls, Versions};
 use reqwest::Url;
 use reqwest::header::{HeaderName, HeaderValue};
@@ -217,7 +217,7 @@ fn oauth(section: &Section<'_>) -> (Grant, Connection) {
         setting: "token_url",
         url: section.required("token_url"),
         id: section.required("client_id"),
-        secret: section.text("client_secret").unwrap_or_default(),
+        secret: section.text("client_secret").unwrap_or_default().into(),
         scopes: section.strings("scopes").unwrap_or_default(),
         parameters: parameters
             .keys()

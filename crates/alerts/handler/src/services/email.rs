@@ -41,7 +41,7 @@ pub(crate) type Compose = Box<dyn Fn(&Delivery, &Retry) -> Result<Mail, Delivery
 pub(crate) fn handler(pool: Arc<Pool>, services: &Services, compose: Compose) -> BuildResult {
     let server = pool.server();
     // Corrected credentials are another destination, so they need not wait for the pause after a failed login.
-    let key = [KIND, &server.address(), &server.username, &server.password, &server.oauth.secret];
+    let key = [KIND, &server.address(), &server.username, &server.password, &server.oauth.secret.current()];
     let destination = services.destinations.get(&key, false);
 
     Ok(Arc::new(Email {

@@ -30,8 +30,40 @@ tables! {
         username "username": String = "";
         /// Password.
         password "password": String = "", redacted;
+        /// Path of a file with the password. It is reread for each request.
+        password_file "password-file": String = "";
         /// Bearer token, instead of user name and password.
         token "token": String = "", redacted;
+        /// Path of a file with the bearer token. It is reread for each request.
+        token_file "token-file": String = "";
+        /// OAuth 2 token endpoint. If set, requests have a token from the client credentials flow.
+        oauth_token_url "oauth-token-url": String = "";
+        /// OAuth client ID.
+        oauth_client_id "oauth-client-id": String = "";
+        /// OAuth client secret.
+        oauth_client_secret "oauth-client-secret": String = "", redacted;
+        /// Path of a file with the OAuth client secret. It is reread for each token.
+        oauth_client_secret_file "oauth-client-secret-file": String = "";
+        /// OAuth scopes.
+        oauth_scopes "oauth-scopes": Vec<String> = Vec::new();
+        /// Further parameters of the token request, such as audience.
+        oauth_parameters "oauth-parameters": BTreeMap<String, String> = BTreeMap::new();
+        /// Path of the CA certificates (PEM) for the token endpoint. If empty, those of the system.
+        oauth_ssl_ca "oauth-ssl-ca": String = "";
+        /// AWS region. If set, requests are signed with Signature Version 4.
+        sigv4_region "sigv4-region": String = "";
+        /// AWS access key. If empty, the credentials come from the environment, a profile or the machine's role.
+        sigv4_access_key "sigv4-access-key": String = "", redacted;
+        /// AWS secret key.
+        sigv4_secret_key "sigv4-secret-key": String = "", redacted;
+        /// AWS profile.
+        sigv4_profile "sigv4-profile": String = "";
+        /// AWS role to assume.
+        sigv4_role_arn "sigv4-role-arn": String = "";
+        /// External ID that the role requires.
+        sigv4_external_id "sigv4-external-id": String = "";
+        /// AWS service for which requests are signed.
+        sigv4_service_name "sigv4-service-name": String = "aps", filled;
         /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
         /// Path of the client certificate (PEM).

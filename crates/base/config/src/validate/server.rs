@@ -114,6 +114,7 @@ fn prometheus(stores: &[Prometheus], checks: &mut Checks) {
         checks.filled(&key("url"), &store.url);
         optional_http_url(&key("url"), &store.url, checks);
         optional_http_url(&key("remote-write-url"), &store.remote_write_url, checks);
+        store_credentials(store, &key, checks);
 
         let pair = store.ssl_cert.is_empty() == store.ssl_key.is_empty();
         checks.require(pair, &key("ssl-cert"), "certificate and key must be given together");
@@ -122,6 +123,53 @@ fn prometheus(stores: &[Prometheus], checks: &mut Checks) {
             &key("concurrency"),
             "must be from 1 to 10000",
         );
+    }
+}
+
+fn store_credentials(store: &Prometheus, key: &dyn Fn(&str) -> String, checks: &mut Checks) {
+    optional_http_url(&key("oauth-token-url"), &store.oauth_token_url, checks);
+
+    let username = ("username", &store.username);
+    let token = ("token", &store.token);
+    let token_file = ("token-file", &store.token_file);
+    let password_file = ("password-file", &store.password_file);
+    let oauth = ("oauth-token-url", &store.oauth_token_url);
+    let client_id = ("oauth-client-id", &store.oauth_client_id);
+    let client_secret = ("oauth-client-secret", &store.oauth_client_secret);
+    let client_secret_file = ("oauth-client-secret-file", &store.oauth_client_secret_file);
+    let sigv4 = ("sigv4-region", &store.sigv4_region);
+    let access_key = ("sigv4-access-key", &store.sigv4_access_key);
+    let secret_key = ("sigv4-secret-key", &store.sigv4_secret_key);
+    let role = ("sigv4-role-arn", &store.sigv4_role_arn);
+
+    // `token` may stand beside `username`, and takes precedence.
+    let fixed = if store.token.is_empty() { username } else { token };
+    let alternatives = [
+        &[fixed, token_file, oauth, sigv4][..],
+        &[("password", &store.password), password_file],
+        &[client_secret, client_secret_file],
+    ];
+    for alternatives in alternatives {
+        let mut given = alternatives.iter().filter(|(_, value)| !value.is_empty());
+        if let (Some((first, _)), Some((second, _))) = (given.next(), given.next()) {
+            checks.require(false, &key(second), format!("cannot be combined with {first}"));
+        }
+    }
+
+    for ((name, value), (needed, needed_value)) in [
+        (password_file, username),
+        (oauth, client_id),
+        (client_id, oauth),
+        (client_secret, oauth),
+        (client_secret_file, oauth),
+        (access_key, sigv4),
+        (access_key, secret_key),
+        (secret_key, access_key),
+        (("sigv4-profile", &store.sigv4_profile), sigv4),
+        (role, sigv4),
+        (("sigv4-external-id", &store.sigv4_external_id), role),
+    ] {
+        checks.require(value.is_empty() || !needed_value.is_empty(), &key(name), format!("needs {needed}"));
     }
 }
 

@@ -21,8 +21,8 @@ const PATH_OPTIONS: [&str; 10] = [
     "ssl-key",
 ];
 
-/// The keys of a routing tree's `tls_config` that hold paths. The server reads no other file of a tree: the client and the load
-/// directory replace those by their content.
+/// The keys of a routing tree's `tls_config` that hold paths. The client and the load directory replace a tree's other files by
+/// their content.
 const TLS_KEYS: [&str; 6] = ["ca", "ca_file", "cert", "cert_file", "key", "key_file"];
 
 /// Something that a request makes the server do on its machine.
@@ -120,6 +120,11 @@ pub fn of_routes(document: &Value) -> Vec<HostUse> {
         }
         _ => Vec::new(),
     }
+}
+
+/// The use of a file that a routing tree has a secret from.
+pub fn of_secret_file(path: &str) -> HostUse {
+    HostUse::Read { path: path.to_owned(), reader: routing::secret_files::KEY.to_owned() }
 }
 
 fn of_tls_config(section: &Value) -> Vec<HostUse> {

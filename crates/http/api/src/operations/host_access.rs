@@ -11,8 +11,10 @@ use config::Config;
 use engine::definition::{compile_script, compile_template};
 use engine::{NewTask, TaskChange, TaskError};
 use pipeline::nodes::udf::data::Functions;
+use routing::secret_files;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 type Vars = BTreeMap<String, Var>;
@@ -196,11 +198,25 @@ impl Actor {
         self.admit_handler_secrets(spec, stored)
     }
 
-    pub(crate) fn admit_routes(&self, document: &Value) -> Result<(), ApiError> {
-        self.admit(uses::of_routes(document), || {
-            let stored = self.engine().catalog().routes().cloned();
-            stored.map(|routes| uses::of_routes(&routes.document)).unwrap_or_default()
-        })
+    /// Also removes the files of secrets that the client may not have the server read. The tree has their content, so they are no
+    /// reason to refuse it.
+    pub(crate) fn admit_routes(&self, document: &mut Value) -> Result<(), ApiError> {
+        let stored = self.engine().catalog().routes().cloned();
+        let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
+        self.admit(uses::of_routes(document), || uses::of_routes(stored))?;
+
+        let stored_files =
+            || secret_files::of(stored).values().map(|path| uses::of_secret_file(path)).collect();
+        let denies_files = self.engine().deliverer.is_disabled("sideload");
+        let mut files = secret_files::take(document);
+        files.retain(|_, path| {
+            if denies_files {
+                return self.server.settings.auth.allowed.may_read(Path::new(path));
+            }
+            self.admit(vec![uses::of_secret_file(path)], stored_files).is_ok()
+        });
+        secret_files::put(document, files);
+        Ok(())
     }
 
     /// `current` is the configuration with its overrides.

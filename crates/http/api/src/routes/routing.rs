@@ -31,18 +31,26 @@ pub async fn show(call: Call) -> Reply {
 
 /// PUT /alerts/routes
 pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
-    let NewRoutingTree { config, dry_run } = call.read().await?;
+    let NewRoutingTree { mut config, secret_files, dry_run } = call.read().await?;
     if !config.is_object() {
         return Err(Reply::bad_request(
             "must provide config, the content of alertmanager.yml as a JSON object",
         ));
     }
 
+    routing::secret_files::put(&mut config, secret_files);
+
     let actor = call.into_actor();
-    actor.admit_routes(&config)?;
+    actor.admit_routes(&mut config)?;
     let applied = actor.server.engine.set_routes(config, dry_run).await?;
     let notice = applied.notice.map(str::to_owned);
-    Ok(Reply::object(AppliedRoutes { changed: applied.differs, warnings: applied.warnings, notice }))
+    let reread_files = applied.reread.into_iter().collect();
+    Ok(Reply::object(AppliedRoutes {
+        changed: applied.differs,
+        warnings: applied.warnings,
+        notice,
+        reread_files,
+    }))
 }
 
 /// DELETE /alerts/routes

@@ -30,9 +30,16 @@ pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
     }
 }
 
-/// The problem that `member` cannot connect to a receiver that others reach. `handlers` are named by topic and ID.
+/// The problem that `member` cannot connect to a receiver that others reach. `address` is an absolute path if the member lacks
+/// the file with the receiver's secret. `handlers` are named by topic and ID.
 pub fn unreachable(member: &str, address: &str, handlers: &[(impl Display, impl Display)]) -> Problem {
     let handlers: Vec<String> = handlers.iter().map(|(topic, id)| format!("{topic}/{id}")).collect();
+    if address.starts_with('/') {
+        return warning(
+            format!("{member} cannot read {address}: other members deliver for {}", list(&handlers, "and")),
+            format!("provide the file on {member}, or apply the routing tree with the current secret"),
+        );
+    }
     warning(
         format!("{member} cannot connect to {address}: other members deliver for {}", list(&handlers, "and")),
         format!("check the DNS, routes, proxy and firewall of {member}"),

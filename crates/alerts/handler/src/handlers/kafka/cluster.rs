@@ -1,9 +1,9 @@
 //! The connections to the Kafka clusters of the configuration. All handlers share them.
 
 use crate::http::Clients;
-use crate::oauth::{Grant, Tokens};
 use crate::{DeliveryError, FailureCause};
 use config::tables::Kafka;
+use http_client::oauth::{Grant, Tokens};
 use http_client::{Tls, root_cause};
 use parking_lot::Mutex;
 use rskafka::BackoffConfig;
@@ -221,7 +221,7 @@ fn grant(section: &Kafka) -> Grant {
         setting: "sasl-oauth-token-url",
         url,
         id: section.sasl_oauth_client_id.clone(),
-        secret: section.sasl_oauth_client_secret.clone(),
+        secret: section.sasl_oauth_client_secret.clone().into(),
         scopes: section.sasl_oauth_scopes.clone(),
         parameters: section.sasl_oauth_parameters.clone().into_iter().collect(),
         in_form: ["azuread", "auth0"].contains(&service.as_str()),

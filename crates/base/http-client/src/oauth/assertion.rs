@@ -1,8 +1,6 @@
 //! The signed JWT that a client exchanges for an access token (RFC 7523).
 
 use super::Grant;
-use crate::deliver::wall_clock;
-use crate::web::seconds;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::rand::SystemRandom;
@@ -10,11 +8,13 @@ use ring::signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaE
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use serde_json::{Map, Value, json};
+use std::fmt::{self, Debug, Formatter};
+use std::time::UNIX_EPOCH;
 
-const LIFETIME_SECONDS: i64 = 3600;
+const LIFETIME_SECONDS: u64 = 3600;
 
 #[derive(Clone)]
-pub(crate) struct Assertion {
+pub struct Assertion {
     /// An RSA key in PEM form.
     pub key: String,
     pub key_id: Option<String>,
@@ -22,6 +22,12 @@ pub(crate) struct Assertion {
     pub algorithm: String,
     /// They replace those that follow from the grant.
     pub claims: Map<String, Value>,
+}
+
+impl Debug for Assertion {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Assertion").field("key_id", &self.key_id).finish_non_exhaustive()
+    }
 }
 
 impl Assertion {
@@ -34,10 +40,10 @@ impl Assertion {
             header["kid"] = id.as_str().into();
         }
 
-        let now = wall_clock();
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut claims = json!({
             "iss": grant.id, "sub": grant.id, "aud": grant.url,
-            "iat": seconds(now), "exp": seconds(now) + LIFETIME_SECONDS, "jti": now.to_string(),
+            "iat": now.as_secs(), "exp": now.as_secs() + LIFETIME_SECONDS, "jti": now.as_nanos().to_string(),
         });
 
         if !grant.scopes.is_empty() {

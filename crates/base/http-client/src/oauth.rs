@@ -2,12 +2,9 @@
 
 mod assertion;
 
-pub(crate) use assertion::Assertion;
+pub use assertion::Assertion;
 
-use crate::http::chain;
-use crate::secrets::HIDDEN;
-use crate::web::{FORM, error_message, form};
-use http_client::beginning;
+use crate::{FORM, Secret, beginning, chain, error_message, form, send_idempotent_to_receiver};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, StatusCode};
 use serde_json::Value;
@@ -21,16 +18,16 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// The default for how long before its expiry a token is renewed.
-pub(crate) const MARGIN: Duration = Duration::from_secs(60);
+pub const MARGIN: Duration = Duration::from_secs(60);
 
 /// How to request a token.
-#[derive(Clone, Default)]
-pub(crate) struct Grant {
+#[derive(Clone, Debug, Default)]
+pub struct Grant {
     /// The configuration key of `url`, for errors.
     pub setting: &'static str,
     pub url: String,
     pub id: String,
-    pub secret: String,
+    pub secret: Secret,
     pub scopes: Vec<String>,
     pub parameters: Vec<(String, String)>,
     /// Send ID and secret in the form, without trying basic authentication first.
@@ -41,7 +38,7 @@ pub(crate) struct Grant {
     pub assertion: Option<Assertion>,
 }
 
-pub(crate) struct Tokens {
+pub struct Tokens {
     client: Client,
     grant: Grant,
     /// The last token, and when the next is due.
@@ -49,6 +46,7 @@ pub(crate) struct Tokens {
 }
 
 impl Tokens {
+    /// `client` is a [client for receivers](crate::client_for_receivers).
     pub fn new(grant: Grant, client: Client) -> Tokens {
         Tokens { client, grant, last: tokio::sync::Mutex::default() }
     }
@@ -66,9 +64,10 @@ impl Tokens {
             return Ok(token.clone());
         }
 
-        let (status, body) = match self.request(grant.in_form).await? {
+        let secret = grant.secret.current();
+        let (status, body) = match self.request(&secret, grant.in_form).await? {
             (status, _) if status.is_client_error() && !grant.in_form && grant.assertion.is_none() => {
-                self.request(true).await?
+                self.request(&secret, true).await?
             }
             response => response,
         };
@@ -77,10 +76,10 @@ impl Tokens {
         let token = if status.is_success() { json["access_token"].as_str() } else { None };
         let Some(token) = token else {
             // The body of a successful response may contain a token in another form.
-            let why = match (status.is_success(), grant.secret.as_str()) {
+            let why = match (status.is_success(), secret.as_str()) {
                 (true, _) => "the response is not JSON with an access_token".to_owned(),
                 (false, "") => error_message(&json, &body),
-                (false, secret) => error_message(&json, &body).replace(secret, HIDDEN),
+                (false, secret) => error_message(&json, &body).replace(secret, "(hidden)"),
             };
             return Err(format!("no token from {}: {status}: {why}", grant.setting));
         };
@@ -91,7 +90,7 @@ impl Tokens {
         Ok(token.to_owned())
     }
 
-    async fn request(&self, in_form: bool) -> Result<(StatusCode, Vec<u8>), String> {
+    async fn request(&self, secret: &str, in_form: bool) -> Result<(StatusCode, Vec<u8>), String> {
         let grant = &self.grant;
         let scope = self.grant.scopes.join(" ");
         let assertion = grant.assertion.as_ref().map(|assertion| assertion.sign(grant)).transpose()?;
@@ -107,12 +106,12 @@ impl Tokens {
         pairs.extend(grant.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let mut request = self.client.post(&grant.url).header(CONTENT_TYPE, FORM).timeout(TIMEOUT);
         if in_form {
-            pairs.extend([("client_id", grant.id.as_str()), ("client_secret", &grant.secret)]);
+            pairs.extend([("client_id", grant.id.as_str()), ("client_secret", secret)]);
         } else if assertion.is_none() {
-            request = request.basic_auth(&grant.id, Some(&grant.secret));
+            request = request.basic_auth(&grant.id, Some(secret));
         }
 
-        let response = http_client::send_to_receiver(request.body(form(&pairs))).await;
+        let response = send_idempotent_to_receiver(request.body(form(&pairs))).await;
         let response = response.map_err(|error| chain(&error.without_url()))?;
         Ok((response.status(), beginning(response, RESPONSE_BYTES_MAX).await))
     }
