@@ -25,6 +25,12 @@ pub fn take(document: &mut Value) -> SecretFiles {
     files
 }
 
+pub fn without(document: &Value) -> Value {
+    let mut document = document.clone();
+    take(&mut document);
+    document
+}
+
 /// Replaces the files of a document.
 pub fn put(document: &mut Value, files: SecretFiles) {
     take(document);

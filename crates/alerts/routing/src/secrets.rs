@@ -74,16 +74,14 @@ fn hidden_like(value: &Value) -> Value {
 }
 
 pub fn hidden(document: &Value) -> Value {
-    let mut document = document.clone();
-    secret_files::take(&mut document);
+    let mut document = secret_files::without(document);
     each_secret(&mut document, |_, value| *value = hidden_like(value));
     document
 }
 
 /// The file without secrets and without Farad's own keys, so that Alertmanager's tools can read it.
 pub fn for_alertmanager(document: &Value) -> Value {
-    let mut document = document.clone();
-    secret_files::take(&mut document);
+    let mut document = secret_files::without(document);
     each_secret(&mut document, |path, value| {
         *value = match path.last().map(String::as_str) {
             // Alertmanager does not count it as a secret.

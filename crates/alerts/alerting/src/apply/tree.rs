@@ -5,7 +5,7 @@ use crate::log::Listing;
 use crate::subscription::{Tree, compile_routes};
 use alert_types::{Role, receiver_topic};
 use model::Name;
-use routing::{Integration, Route};
+use routing::{Integration, Route, Routes, secret_files};
 use serde_json::Value;
 
 struct Endpoint<'a> {
@@ -94,6 +94,12 @@ fn has_same_address(old: &Value, new: &Value) -> bool {
     keys.into_iter().all(|key| old[key] == new[key])
 }
 
+/// Whether a tree that does not see derived labels has only gained the files of its secrets, as at the first start in version 6.
+fn is_still_older(old: &Tree, new: &Routes) -> bool {
+    !old.sees_derived_labels
+        && secret_files::without(&old.routes.document) == secret_files::without(&new.document)
+}
+
 impl Alerting {
     pub fn set_routes(&mut self, json: Option<&str>) {
         let routes = json.map(compile_routes);
@@ -105,7 +111,10 @@ impl Alerting {
         }
 
         self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
-        let new = routes.map(|routes| Tree::new(routes, true));
+        let new = routes.map(|routes| {
+            let sees_derived_labels = !self.tree.as_ref().is_some_and(|old| is_still_older(old, &routes));
+            Tree::new(routes, sees_derived_labels)
+        });
         let mut moved = Vec::new();
         let mut replaced = Vec::new();
         for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {
@@ -171,5 +180,28 @@ impl Alerting {
             self.register_receivers(&topic);
         }
         self.index_groups();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_files_of_secrets_do_not_change_what_an_older_tree_matches() {
+        let mut document = json!({ "route": { "receiver": "ops" }, "receivers": [{ "name": "ops" }] });
+        let mut alerting = Alerting::default();
+        alerting.install_tree(Some(Tree::new(compile_routes(&document.to_string()), false)));
+        let mut sees_derived_labels = |document: &Value| {
+            alerting.set_routes(Some(&document.to_string()));
+            alerting.tree.as_ref().expect("a tree").sees_derived_labels
+        };
+
+        document[secret_files::KEY] = json!({ "/global/slack_api_url": "/run/slack" });
+        assert!(!sees_derived_labels(&document));
+
+        document["route"]["group_by"] = json!(["host"]);
+        assert!(sees_derived_labels(&document));
     }
 }

@@ -19,9 +19,8 @@ use std::sync::Arc;
 /// A file must have the uploaded secret on this member. Otherwise it is another file than the client's, or one whose content the
 /// client does not know, and must not have sent to its receiver. A tree that is applied again keeps its files on any member.
 pub fn confirm_files(document: &Value, mut offered: SecretFiles, stored: &Value) -> SecretFiles {
-    let mut stored = stored.clone();
-    let stored_files = secret_files::take(&mut stored);
-    let is_unchanged = *document == stored;
+    let stored_files = secret_files::of(stored);
+    let is_unchanged = *document == secret_files::without(stored);
 
     offered.retain(|place, path| {
         let uploaded = document.pointer(place).and_then(Value::as_str);
