@@ -367,8 +367,8 @@ fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
         };
         let settings = prometheus::Settings {
             name: section.name.clone(),
-            url: section.url.clone(),
-            remote_write_url: section.remote_write_url.clone(),
+            urls: section.url.0.clone(),
+            remote_write_urls: section.remote_write_url.0.clone(),
             external_url: section.external_url.clone(),
             evaluation_interval: section.evaluation_interval,
             query_offset: section.query_offset,

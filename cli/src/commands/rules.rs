@@ -147,8 +147,9 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
                 Some(alerts) => alerts.iter().filter(|alert| alert["state"] == state).count().to_string(),
                 None => "-".to_owned(),
             };
+            let error = rule.get("held").unwrap_or(&rule["lastError"]);
             let [file, name, health, error] =
-                [&group["file"], &rule["name"], &rule["health"], &rule["lastError"]].map(text);
+                [&group["file"], &rule["name"], &rule["health"], error].map(text);
             rows.push(vec![file, task.clone(), name, health, count("firing"), count("pending"), error]);
         }
         running.insert(task);

@@ -70,6 +70,8 @@ fn alerts_for(problem: &Problem) -> Vec<StatusAlert<'_>> {
         // `receivers` reports the first. Nothing can be published without quorum: the member raises `isolated` itself, or
         // else its heartbeat stops.
         Subject::ReceiverFailing | Subject::NoQuorum => Vec::new(),
+        // `rule_groups` reports these, and keeps them while a member does not respond.
+        Subject::StoreFailing(_) | Subject::RulesFailing | Subject::RulesHolding => Vec::new(),
     }
 }
 

@@ -30,10 +30,11 @@ pub enum FindingKind {
     AlertsUnlisted,
     StoreFailing,
     RulesFailing,
+    RulesHolding,
 }
 
 impl FindingKind {
-    const ALL: [FindingKind; 17] = [
+    const ALL: [FindingKind; 18] = [
         FindingKind::ReceiverUnreachable,
         FindingKind::ReplicaFailing,
         FindingKind::MemberDown,
@@ -51,6 +52,7 @@ impl FindingKind {
         FindingKind::AlertsUnlisted,
         FindingKind::StoreFailing,
         FindingKind::RulesFailing,
+        FindingKind::RulesHolding,
     ];
 
     fn name(self) -> &'static str {
@@ -72,6 +74,7 @@ impl FindingKind {
             FindingKind::AlertsUnlisted => "alerts-unlisted",
             FindingKind::StoreFailing => "store-failing",
             FindingKind::RulesFailing => "rules-failing",
+            FindingKind::RulesHolding => "rules-holding",
         }
     }
 

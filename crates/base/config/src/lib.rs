@@ -27,6 +27,7 @@ mod suggest;
 pub mod tables;
 pub mod task_file;
 mod url_password;
+mod urls;
 mod validate;
 
 pub use duration::{format_duration, parse_duration};
@@ -39,4 +40,5 @@ pub use search::{Flags, LoadedConfig, Search};
 pub use setting::{Field, RetiredKey, Setting, Shape, Table};
 pub use size::Size;
 pub use tables::Config;
+pub use urls::Urls;
 pub use validate::check_external_url;

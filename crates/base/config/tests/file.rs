@@ -45,6 +45,26 @@ fn a_password_needs_authentication_unless_it_is_being_reset() {
 }
 
 #[test]
+fn a_store_has_one_url_or_one_for_each_replica() {
+    let replicas = |keys: &str| {
+        load(&format!("[[prometheus]]\n{keys}")).map(|(config, _)| config.prometheus[0].url.0.len())
+    };
+    assert_eq!(replicas("url = 'http://a?extra_filters={x=\"1\",y=\"2\"}'"), Ok(1));
+    assert_eq!(replicas("url = ['http://a', 'http://b']\nremote-write-url = 'http://c/write'"), Ok(2));
+
+    for (keys, expected) in [
+        ("url = []", "url"),
+        ("url = ['http://a', 'b']", "must start with http://"),
+        (
+            "url = 'http://a'\nremote-write-url = ['http://a/write', 'http://b/write']",
+            "one for each entry of url",
+        ),
+    ] {
+        assert!(replicas(keys).unwrap_err()[0].contains(expected), "{keys}");
+    }
+}
+
+#[test]
 fn shapes_that_load() {
     let cases: &[(&str, &[(&str, &str)])] = &[
         (

@@ -45,8 +45,8 @@ pub struct Rule {
 pub enum Health {
     Unknown,
     Ok,
-    /// Its results are ignored after an outage.
-    CatchingUp,
+    /// Doubt holds some of its alerts. The text says why.
+    Holding(String),
     Failing(String),
 }
 
@@ -114,7 +114,7 @@ fn badges(rule: &Rule) -> Html {
         @match rule.health {
             Health::Failing(_) => span.badge.failed { "Failing" },
             Health::Unknown => span.badge { "Not evaluated" },
-            Health::CatchingUp => span.badge { "Waiting after an outage" },
+            Health::Holding(_) => span.badge { "In doubt" },
             Health::Ok if rule.alerts.is_empty() => span.badge { "OK" },
             Health::Ok => {},
         }
@@ -124,6 +124,7 @@ fn badges(rule: &Rule) -> Html {
 fn definition(rule: &Rule) -> Html {
     html! {
         div { @if let Health::Failing(why) = &rule.health { p.error { (short(why, 600)) } } }
+        div { @if let Health::Holding(notice) = &rule.health { p { (short(notice, 600)) "." } } }
         pre { @for line in rule.expr.trim().lines() { (short(line, 2000)) "\n" } }
         p.meta {
             @if rule.is_alerting { "Alerting rule" } @else { "Recording rule" }

@@ -7,9 +7,11 @@ use chart::{Chart, Line, Threshold};
 use console_pages::Place;
 use console_pages::rule_group::{Health, Rule, RuleAlert, RuleGroup};
 use engine::prometheus::RangeSeries;
+use engine::rule_files::GroupView;
+use engine::rule_health::RuleHealth;
 use engine::{GetRuleGroups, TaskView};
 use pipeline::nodes::rule_group::alert_id;
-use pipeline::nodes::rule_group::status::{AlertState, RuleStatus, TrackedAlert};
+use pipeline::rule_state::status::{AlertState, RuleStatus, TrackedAlert};
 use prometheus_rules::results::selector;
 use prometheus_rules::{GroupTask, RuleKey};
 use promql::Comparison;
@@ -53,15 +55,13 @@ async fn gather(server: &Server, request: &PageRequest, view: &TaskView, task: &
     let wanted = GetRuleGroups { task: Some(view.task.id.clone()), with_alerts: true };
     let (mut running, diagnoses) =
         tokio::join!(server.engine.rule_groups(wanted), server.engine.diagnose(view));
-    let status = running.pop().and_then(|running| running.status).unwrap_or_default();
+    let running = running.pop();
 
     let (state, problem) = task_state::health(view, diagnoses);
 
     let keys = task.group.keys();
-    let rules = keys
-        .iter()
-        .zip(&task.group.rules)
-        .map(|(key, rule)| shown_rule(task, *key, rule, status.rules.get(key)));
+    let rules =
+        keys.iter().zip(&task.group.rules).map(|(key, rule)| shown_rule(task, *key, rule, running.as_ref()));
     RuleGroup {
         id: view.task.id.to_string(),
         name: task.group.name.clone(),
@@ -70,7 +70,7 @@ async fn gather(server: &Server, request: &PageRequest, view: &TaskView, task: &
         problem,
         is_shadow: task.shadow,
         interval: task.interval(),
-        evaluated_at: status.evaluated_at,
+        evaluated_at: running.as_ref().and_then(|running| running.status.as_ref()?.evaluated_at),
         rules: rules.collect(),
         may_change: request.may_change,
     }
@@ -80,8 +80,9 @@ fn shown_rule(
     task: &GroupTask,
     key: RuleKey,
     rule: &prometheus_rules::Rule,
-    status: Option<&RuleStatus>,
+    running: Option<&GroupView>,
 ) -> Rule {
+    let status = running.and_then(|running| running.rule_status(key));
     let labels = task.group.labels_of(rule);
     let alert = |alert: &TrackedAlert| {
         let is_own = |name: &str, value: &str| name == "alertname" || labels.get(name) == Some(&value);
@@ -107,17 +108,17 @@ fn shown_rule(
         keep_firing_for: rule.keep_firing_for(),
         labels: labels.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         annotations: rule.annotations.clone().into_iter().collect(),
-        health: health(status),
+        health: running.map_or(Health::Unknown, |running| health(running, key)),
         alerts,
     }
 }
 
-fn health(status: Option<&RuleStatus>) -> Health {
-    match status {
-        None => Health::Unknown,
-        Some(RuleStatus { failure: Some(failure), .. }) => Health::Failing(failure.fault.why.clone()),
-        Some(RuleStatus { ignored_until: Some(_), .. }) => Health::CatchingUp,
-        Some(_) => Health::Ok,
+fn health(group: &GroupView, key: RuleKey) -> Health {
+    match group.health(key, engine::clock::wall()) {
+        RuleHealth::Unknown => Health::Unknown,
+        RuleHealth::Ok => Health::Ok,
+        RuleHealth::Holding(notice) => Health::Holding(notice.to_owned()),
+        RuleHealth::Failing { fault, .. } => Health::Failing(fault.why),
     }
 }
 

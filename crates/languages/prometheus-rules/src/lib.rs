@@ -5,6 +5,7 @@ mod alert_id;
 pub mod duration;
 mod file_check;
 mod group;
+pub mod identity;
 pub mod results;
 mod task;
 pub mod templates;

@@ -14,6 +14,9 @@ const METRIC_LABELS: [&str; 3] = [NAME_LABEL, "__type__", "__unit__"];
 /// The most alerts of one rule, pending or firing.
 pub const ALERTS_MAX: usize = 10_000;
 
+/// The metric whose value is the start of an alert's pending period, in seconds.
+pub const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+
 /// The limit on the labels and annotations of one rule's alerts.
 const BYTES_MAX: usize = 16 << 20;
 
@@ -72,12 +75,8 @@ pub fn alerts(
     let mut instances = Vec::with_capacity(samples.len());
     let mut bytes = 0;
     for sample in samples {
-        let mut own = labels.expand(sample, context);
-        own.extend(METRIC_LABELS.map(|name| (name, String::new())));
-        own.insert("alertname", rule.alert.clone());
-
         let instance = Instance {
-            labels: overridden(&sample.labels, &own),
+            labels: alert_labels(rule, &labels, sample, context),
             annotations: overridden(&TagSet::empty(), &annotations.expand(sample, context)),
             value: sample.value,
         };
@@ -88,6 +87,14 @@ pub fn alerts(
 
     check_distinct(instances.iter().map(|instance| &instance.labels))?;
     Ok(instances)
+}
+
+/// `labels` has the templates of the rule's own labels.
+pub(crate) fn alert_labels(rule: &Rule, labels: &Expander<'_>, sample: &Sample, context: &Context) -> TagSet {
+    let mut own = labels.expand(sample, context);
+    own.extend(METRIC_LABELS.map(|name| (name, String::new())));
+    own.insert("alertname", rule.alert.clone());
+    overridden(&sample.labels, &own)
 }
 
 /// An empty value removes a label.

@@ -1,7 +1,12 @@
 //! Looks into PromQL expressions, for warnings, explanations and charts. Stores have dialects, so an expression that cannot be
 //! parsed here may still work.
 
+mod inputs;
+mod missing_data;
 mod size;
+
+pub use inputs::{Inputs, words};
+pub use missing_data::missing_data_can_add_series;
 
 use promql_parser::label::Matcher;
 use promql_parser::parser::token::{T_EQLC, T_GTE, T_GTR, T_LAND, T_LSS, T_LTE, T_LUNLESS, T_NEQ};

@@ -106,6 +106,8 @@ pub mod kind {
     pub const QUORUM_TIME: u32 = 51;
     /// Asks how long a member's latest flush has taken.
     pub const FLUSH_TIME: u32 = 52;
+    /// Makes a request to a store of rule groups for a member that cannot reach it.
+    pub const ASK_STORE: u32 = 53;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

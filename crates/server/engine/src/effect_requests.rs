@@ -23,6 +23,14 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
                 ServerRequest::Census { task, node, reply } => {
                     let _ = reply.send(census(&engine, &task, &node).await);
                 }
+                ServerRequest::RuleStatus { task, reply } => {
+                    let request = crate::GetRuleGroups { task: Some(task), with_alerts: false };
+                    drop(
+                        reply.send(
+                            member::rule_groups::find(&engine.host, &*engine.membership, &request).await,
+                        ),
+                    );
+                }
             }
         });
     }

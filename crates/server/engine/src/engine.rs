@@ -153,10 +153,12 @@ impl Engine {
 
     /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
-        let (status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
+        let (status, reports, rules) =
+            tokio::join!(self.membership.status(), self.cardinality_reports(), self.live_rule_groups());
         let mut status = self.with_disk_failure(status);
         status.problems.extend(reports.into_iter().flat_map(|(problems, _)| problems));
         status.problems.extend(self.failing_receivers());
+        status.problems.extend(self.rule_problems(&rules));
         status.problems.extend(self.trial_problem());
         status
     }

@@ -29,6 +29,7 @@ mod pending;
 mod retries;
 mod routes;
 pub mod rule_files;
+pub mod rule_health;
 mod samples;
 mod script_queue;
 mod scripts;

@@ -7,7 +7,7 @@ use catalog::Status;
 use effects::prometheus::Stores;
 use member::host::queries::GetRuleGroups;
 use model::Name;
-use pipeline::nodes::rule_group::status::{GroupStatus, RuleStatus};
+use pipeline::rule_state::status::{GroupStatus, RuleStatus};
 use prometheus_rules::{GroupTask, RuleFile, RuleKey, Rules, duration};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,13 +28,6 @@ impl GroupView {
     /// `None` until the rule has been evaluated.
     pub fn rule_status(&self, key: RuleKey) -> Option<&RuleStatus> {
         self.status.as_ref()?.rules.get(&key)
-    }
-
-    /// Why the first of its failing rules fails.
-    pub fn failure(&self) -> Option<String> {
-        let mut keys = self.rules.iter().map(|(key, _)| key).chain([RuleKey::ALERTS]);
-        let (key, failure) = keys.find_map(|key| Some((key, self.rule_status(key)?.failure.as_ref()?)))?;
-        Some(format!("{} fails: {}", self.rules.name(key)?, failure.fault.why))
     }
 }
 

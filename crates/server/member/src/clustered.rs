@@ -47,6 +47,7 @@ pub mod replica;
 mod sender;
 mod serve;
 mod shards;
+pub(crate) mod store_relays;
 mod unsent;
 mod voters;
 
@@ -246,6 +247,7 @@ impl Member {
         clocks::serve(self);
         recovery::serve(self);
         deliveries::serve(self);
+        store_relays::serve(self);
         self.host.calls.serve(self, |member, peers::GetReport| async move { member.report() });
 
         let names = Arc::downgrade(self);

@@ -71,6 +71,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
+    call::<crate::clustered::store_relays::AskStore>(samples, "AskStore");
     call::<crate::backfill_notice::Backfilling>(samples, "Backfilling");
     call::<crate::clustered::gather::GetQuorumTime>(samples, "GetQuorumTime");
     call::<crate::renewal::Renew>(samples, "Renew");

@@ -115,6 +115,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         .map(|_| fork::isolation(&state).map(Arc::new))
         .transpose()
         .map_err(Error::cluster)?;
+    let is_isolated = isolation.is_some();
     if let Some(isolation) = &isolation {
         replicated.catalog.write().alerting_mut().first_isolated_entries.clone_from(&isolation.first);
     }
@@ -161,12 +162,19 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         None => model::Level::Critical,
     });
 
+    let for_version = Arc::downgrade(&replicated);
+    let has_version_6 = Box::new(move || {
+        for_version.upgrade().is_some_and(|replicated| replicated.catalog.read().has_version_6())
+    });
+
     let gate = deliverer.gate().clone();
     let home = Home {
         find_table,
         find_task,
         running_tasks,
         level_of_severity,
+        has_version_6,
+        is_isolated,
         gate,
         stopping: stopping.subscribe(),
         requests: to_server,

@@ -2,9 +2,11 @@
 
 use crate::host::Host;
 use crate::host::queries::GetRuleGroups;
-use crate::membership::Membership;
+use crate::membership::{CALL_TIMEOUT, Membership};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use model::Name;
-use pipeline::nodes::rule_group::status::GroupStatus;
+use pipeline::rule_state::status::GroupStatus;
 use std::collections::BTreeMap;
 
 /// A group whose shard does not respond is left out.
@@ -16,4 +18,21 @@ pub async fn gather(
     let (mut statuses, responses) = tokio::join!(host.rule_groups(request), membership.call_all(request));
     statuses.extend(responses.received.into_iter().flat_map(|(_, statuses)| statuses));
     statuses
+}
+
+/// The status of the one group that a request selects, from the first member that has it.
+pub async fn find(host: &Host, membership: &dyn Membership, request: &GetRuleGroups) -> Option<GroupStatus> {
+    if let Some((_, status)) = host.rule_groups(request).await.pop_first() {
+        return Some(status);
+    }
+
+    let peers = membership.peers().into_iter();
+    let mut calls: FuturesUnordered<_> =
+        peers.map(|(id, _)| membership.call(id, request, CALL_TIMEOUT)).collect();
+    while let Some(response) = calls.next().await {
+        if let Some((_, status)) = response.unwrap_or_default().pop_first() {
+            return Some(status);
+        }
+    }
+    None
 }

@@ -124,6 +124,12 @@ pub enum Subject {
     ServiceUnusable(String),
     /// The notifications of a receiver keep failing.
     ReceiverFailing,
+    /// The store of rule groups with this name keeps failing.
+    StoreFailing(String),
+    /// Prometheus rules keep failing, and their stores are not to blame.
+    RulesFailing,
+    /// Doubts about the results of Prometheus rules hold alerts.
+    RulesHolding,
     /// A member is not part of a working cluster.
     NoQuorum,
 }

@@ -6,6 +6,7 @@ mod groups;
 mod influxdb;
 mod isolation;
 mod members;
+pub mod rules;
 pub mod services;
 mod tolerance;
 pub mod traffic;

@@ -4,6 +4,7 @@ use limits::{Failure, transient};
 use model::Name;
 use pipeline::node::{Call, NodeResponse, Write};
 use pipeline::nodes::stats::Census;
+use pipeline::rule_state::status::GroupStatus;
 use pipeline::task::Task;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -17,6 +18,8 @@ pub enum ServerRequest {
     Write { write: Arc<Write>, identity: (u64, u64), reply: Reply },
     /// Counts the groups of a `stats` node in all shards.
     Census { task: Name, node: Name, reply: oneshot::Sender<Census> },
+    /// Gets the status of a rule group from whichever member evaluates it.
+    RuleStatus { task: Name, reply: oneshot::Sender<Option<GroupStatus>> },
 }
 
 type FindTask = dyn Fn(&str) -> Option<Arc<Task>> + Send + Sync;
@@ -31,6 +34,9 @@ pub struct Home {
     pub running_tasks: Box<dyn Fn() -> Vec<Arc<Task>> + Send + Sync>,
     /// The level that the routing tree gives to a value of the label `severity`.
     pub level_of_severity: Box<dyn Fn(&str) -> model::Level + Send + Sync>,
+    pub has_version_6: Box<dyn Fn() -> bool + Send + Sync>,
+    /// The server is the copy with which a member continues without quorum.
+    pub is_isolated: bool,
     pub gate: Arc<handler::trial::Gate>,
     pub stopping: watch::Receiver<bool>,
     /// Requests wait here until the server has opened. Each sender awaits its reply, which bounds the queue.
@@ -60,6 +66,13 @@ impl Home {
             reply,
         }));
         response.await.unwrap_or_default()
+    }
+
+    /// Without alerts. `None` if the group's member does not respond.
+    pub(crate) async fn rule_status(&self, task: &Name) -> Option<GroupStatus> {
+        let (reply, response) = oneshot::channel();
+        drop(self.requests.send(ServerRequest::RuleStatus { task: task.clone(), reply }));
+        response.await.ok().flatten()
     }
 
     async fn request(&self, request: impl FnOnce(Reply) -> ServerRequest) -> Result<(), Failure> {

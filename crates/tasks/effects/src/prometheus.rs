@@ -1,29 +1,44 @@
 //! Evaluates rule groups in the stores that have Prometheus' query API.
 
+mod alerting;
 mod client;
+mod context;
+mod doubt;
 mod evaluation;
+mod expansion;
+mod history;
+mod inputs;
+mod read_back;
+mod recording;
 mod remote_write;
 mod response;
+mod routes;
 mod store;
+mod writes;
 mod written;
 
 pub use client::{ClientSettings, Credentials};
 pub use response::RangeSeries;
+pub use routes::{Endpoint, Relayed, Relays, Reply, Request};
 pub use store::{Settings, Store, Stores};
 pub(crate) use written::WrittenSeries;
 
 use crate::Effects;
 use evaluation::Evaluation;
 use pipeline::node::{Call, RulesRequest};
-use pipeline::nodes::rule_group::evaluation::Part;
+use pipeline::rule_state::evaluation::Part;
 
 impl Effects {
     pub(super) async fn call_rules(&self, call: &Call, request: &RulesRequest) {
         match request {
-            RulesRequest::Evaluate { time, alert_series } => {
+            RulesRequest::Evaluate { time, alert_series, previous } => {
                 let task = (self.home.find_task)(&call.task);
                 match task.as_ref().and_then(|task| task.rule_group()) {
-                    Some(rules) => Evaluation::new(self, call, rules, *time).run(alert_series).await,
+                    Some(rules) => {
+                        Evaluation { effects: self, call, rules, time: *time, previous, alert_series }
+                            .run()
+                            .await;
+                    }
                     // The task has stopped, or this member has not started it yet.
                     None => drop(self.respond(call, true, Part::default().encode()).await),
                 }

@@ -322,9 +322,9 @@ impl<'a> Builder<'a> {
             }
 
             let condition = rule_group::filter(key);
-            let filter =
-                self.add(&nodes::r#where::KIND, create(&nodes::r#where::KIND, &condition)?, vec![source]);
-            write_call(&mut self.nodes[filter].calls, nodes::r#where::KIND.name, &condition);
+            let definition = nodes::r#where::Where { filter: condition.clone(), ignores_tags: true };
+            let filter = self.add(&nodes::r#where::KIND, Box::new(definition), vec![source]);
+            write_call(&mut self.nodes[filter].calls, nodes::r#where::KIND.name, &[Value::Lambda(condition)]);
 
             let alert = Alert::of_rule(AlertRule { key, name: rule.alert.as_str().into() });
             let alert = self.add(&nodes::alert::KIND, Box::new(alert), vec![filter]);

@@ -7,7 +7,7 @@ use crate::edge::EdgeKind;
 use crate::group::Group;
 use crate::node::{Call, NodeResponse, Write};
 use crate::nodes::udf::data::{Data, Functions, Info};
-use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, rule_group, sideload, udf};
+use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, sideload, udf};
 use crate::partition::Placement;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
@@ -231,8 +231,8 @@ fn responses(samples: &mut Samples) {
     samples.generated("recorded batch", recorded, from_bytes);
     samples.generated(
         "rule results",
-        rule_group::evaluation::Part::encode,
-        rule_group::evaluation::Part::decode,
+        crate::rule_state::evaluation::Part::encode,
+        crate::rule_state::evaluation::Part::decode,
     );
     samples.generated("sideload response", sideload::Content::encode, sideload::Content::decode);
     samples.generated("UDF response", udf::response::Part::encode, udf::response::Part::decode);

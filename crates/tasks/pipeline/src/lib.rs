@@ -49,6 +49,7 @@ mod resource;
 mod restored;
 pub mod rowshape;
 pub mod rowwise;
+pub mod rule_state;
 pub mod shard;
 pub mod state;
 pub mod stats;

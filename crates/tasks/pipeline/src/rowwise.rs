@@ -25,6 +25,7 @@ pub struct Predicate {
     lambda: Arc<Lambda>,
     /// The beginning of its error messages.
     what_failed: &'static str,
+    ignores_tags: bool,
 }
 
 /// The result of a predicate for each row.
@@ -60,7 +61,12 @@ where
 
 impl Predicate {
     pub fn new(lambda: Arc<Lambda>) -> Predicate {
-        Predicate { lambda, what_failed: "error while evaluating expression" }
+        Predicate { lambda, what_failed: "error while evaluating expression", ignores_tags: false }
+    }
+
+    /// If set, references mean only fields, so that no tag can collide with one.
+    pub fn ignoring_tags(self, ignores_tags: bool) -> Predicate {
+        Predicate { ignores_tags, ..self }
     }
 
     /// Sets the beginning of the error messages.
@@ -103,7 +109,11 @@ impl Predicate {
         let mut verdicts = Verdicts { truth: Vec::new(), errors: Errors::new() };
         let mut binding = states.take_binding(slot);
         let mut grouped = GroupedStates { states, group, part, allowance: cx.allowance, node: cx.name };
-        let input = Input::new(rows, cx.series, cx.env);
+        let untagged = self.ignores_tags.then(|| Rows {
+            tags: model::TagColumn::Sets(Arc::new(vec![model::TagSet::empty(); rows.len()])),
+            ..rows.clone()
+        });
+        let input = Input::new(untagged.as_ref().unwrap_or(rows), cx.series, cx.env);
 
         self.lambda.predicate_rows(
             &input,

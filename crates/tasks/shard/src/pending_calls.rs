@@ -3,6 +3,7 @@
 
 use crate::changes::Changes;
 use crate::saved::SavedShard;
+use pipeline::Shard;
 use pipeline::checkpoint::{Error, Sink, Source};
 use pipeline::node::Call;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,9 +45,12 @@ impl PendingCalls {
         self.calls.values()
     }
 
-    pub fn load(&mut self, saved: &SavedShard<'_>) -> Result<(), Error> {
+    /// `shard` has the state of the same checkpoint.
+    pub fn load(&mut self, saved: &SavedShard<'_>, shard: &Shard) -> Result<(), Error> {
         saved.scan(PREFIX, &mut |_, bytes| {
-            let call: Call = postcard::from_bytes(bytes).map_err(|error| Error::Store(error.to_string()))?;
+            let mut call: Call =
+                postcard::from_bytes(bytes).map_err(|error| Error::Store(error.to_string()))?;
+            shard.complete_call(&mut call);
             self.add(Arc::new(call));
             Ok(())
         })?;

@@ -104,7 +104,7 @@ impl Recovery {
             (running.taken, running.chain) = postcard::from_bytes(&bytes).map_err(text)?;
         }
         running.load_loopback(saved.value(LOOPBACK).map_err(text)?)?;
-        running.pending_calls.load(&saved).map_err(text)?;
+        running.pending_calls.load(&saved, &running.shard).map_err(text)?;
 
         if saved.position().map_err(text)? != before {
             return Err("the checkpoint was replaced while it was loaded".to_owned());

@@ -8,8 +8,8 @@ use api_types::{Stage, Step, Stop};
 use engine::prometheus::Store;
 use engine::{Engine, GetRuleGroups};
 use model::{TagSet, Time};
-use pipeline::nodes::rule_group::evaluation::Fault;
-use pipeline::nodes::rule_group::status::{AlertState, RuleStatus, UnwrittenInput};
+use pipeline::rule_state::evaluation::Fault;
+use pipeline::rule_state::status::{AlertState, RuleStatus};
 use prometheus_rules::results::{Sample, selector};
 use prometheus_rules::{Rule, Rules};
 use promql::Comparison;
@@ -198,18 +198,10 @@ impl Question<'_> {
             return Some(timed_step(Stage::Input, Some(Stop::Error), failure.since, text));
         }
 
-        if let Some(until) = status.ignored_until {
-            let text = |time: &str| format!("After an outage, its results are ignored until {time}.");
-            return Some(timed_step(Stage::Input, Some(Stop::Waiting), until, text));
-        }
-
-        let UnwrittenInput { metric, latest } = status.unwritten_input.as_ref()?;
-        let text = |time: &str| {
-            format!(
-                "It reads {metric}, which could not be written at {time}, so its alerts do not resolve yet."
-            )
-        };
-        Some(timed_step(Stage::Input, None, *latest, text))
+        let notice = status.notice()?;
+        Some(timed_step(Stage::Input, None, status.evaluated_at, |time: &str| {
+            format!("As of {time}, {notice}.")
+        }))
     }
 
     async fn ask_store(&self) -> Verdict {
@@ -258,7 +250,7 @@ impl Question<'_> {
     }
 
     async fn query(&self, expr: &str) -> Result<Vec<Sample>, Fault> {
-        let mut samples = self.store.query(expr, self.time, true).await?;
+        let mut samples = self.store.query(expr, self.time).await?;
         samples.retain(|sample| self.matches(&sample.labels));
         Ok(samples)
     }

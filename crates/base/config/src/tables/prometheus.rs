@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use super::minutes;
 use crate::setting::tables;
+use crate::urls::Urls;
 
 tables! {
     /// One store with Prometheus' query API.
     Prometheus {
         /// Name that rule files refer to.
         name "name": String = "default", filled;
-        /// URL below which the store has /api/v1/query.
-        url "url": String = "";
-        /// URL to which recording rules and ALERTS are written, such as http://prometheus:9090/api/v1/write. If empty, recording
-        /// rules are refused.
-        remote_write_url "remote-write-url": String = "";
+        /// URL below which the store has /api/v1/query, or a list with one for each replica. In an environment variable,
+        /// separate them by spaces.
+        url "url": Urls = Urls::default();
+        /// URL to which recording rules and ALERTS are written, such as http://prometheus:9090/api/v1/write, or a list in the
+        /// order of url. If empty, recording rules are refused.
+        remote_write_url "remote-write-url": Urls = Urls::default();
         /// Interval of the groups that have none. They get a changed value when their file is next stored.
         evaluation_interval "evaluation-interval": Duration = minutes(1), filled;
         /// Evaluates rules this far in the past, so that late samples count. A group's query_offset overrides it.
@@ -74,7 +76,7 @@ tables! {
         insecure_skip_verify "insecure-skip-verify": bool = false;
         /// Timeout of a request.
         timeout "timeout": Duration = minutes(2), filled;
-        /// Maximum number of concurrent requests from one member.
+        /// Maximum number of concurrent requests from one member to one replica. A request counts for one second at most.
         concurrency "concurrency": i64 = 32, filled;
     }
 }

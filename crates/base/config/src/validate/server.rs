@@ -111,9 +111,7 @@ fn prometheus(stores: &[Prometheus], checks: &mut Checks) {
     checks.distinct("prometheus", "name", stores.iter().map(|store| store.name.as_str()));
     for (index, store) in stores.iter().enumerate() {
         let key = |name: &str| format!("prometheus[{index}].{name}");
-        checks.filled(&key("url"), &store.url);
-        optional_http_url(&key("url"), &store.url, checks);
-        optional_http_url(&key("remote-write-url"), &store.remote_write_url, checks);
+        store_urls(store, &key, checks);
         store_credentials(store, &key, checks);
 
         let pair = store.ssl_cert.is_empty() == store.ssl_key.is_empty();
@@ -171,6 +169,23 @@ fn store_credentials(store: &Prometheus, key: &dyn Fn(&str) -> String, checks: &
     ] {
         checks.require(value.is_empty() || !needed_value.is_empty(), &key(name), format!("needs {needed}"));
     }
+}
+
+fn store_urls(store: &Prometheus, key: &dyn Fn(&str) -> String, checks: &mut Checks) {
+    let (urls, write_urls) = (&store.url.0, &store.remote_write_url.0);
+    checks.filled(&key("url"), urls.first().map_or("", String::as_str));
+    for url in urls {
+        optional_http_url(&key("url"), url, checks);
+    }
+    for url in write_urls {
+        optional_http_url(&key("remote-write-url"), url, checks);
+    }
+
+    checks.require(
+        write_urls.len() <= 1 || write_urls.len() == urls.len(),
+        &key("remote-write-url"),
+        "must be one URL, or a list with one for each entry of url",
+    );
 }
 
 fn inputs(config: &Config, checks: &mut Checks) {

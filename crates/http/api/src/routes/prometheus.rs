@@ -6,10 +6,11 @@ use crate::query;
 use crate::reply::{Content, Reply};
 use engine::GetRuleGroups;
 use engine::rule_files::GroupView;
+use engine::rule_health::RuleHealth;
 use http::StatusCode;
 use model::{TagSet, Time};
 use pipeline::nodes::rule_group::alert_id;
-use pipeline::nodes::rule_group::status::{AlertState, RuleStatus};
+use pipeline::rule_state::status::{AlertState, RuleStatus};
 use prometheus_rules::{Group, Rule, RuleKey};
 use promql::LabelFilter;
 use serde_json::{Map, Value, json};
@@ -208,11 +209,11 @@ fn group_json(view: &GroupView, selection: &Selection) -> Option<Value> {
 
 fn rule_json(view: &GroupView, key: RuleKey, rule: &Rule, with_alerts: bool) -> Value {
     let status = view.rule_status(key);
-    let failure = status.and_then(|status| status.failure.as_ref());
-    let health = match (status, failure) {
-        (None, _) => "unknown",
-        (Some(_), None) => "ok",
-        (Some(_), Some(_)) => "err",
+    let (health, error, notice) = match view.health(key, engine::clock::wall()) {
+        RuleHealth::Unknown => ("unknown", None, None),
+        RuleHealth::Ok => ("ok", None, None),
+        RuleHealth::Holding(notice) => ("ok", None, Some(notice)),
+        RuleHealth::Failing { fault, .. } => ("err", Some(fault.why), None),
     };
 
     let mut shown = json!({
@@ -224,8 +225,11 @@ fn rule_json(view: &GroupView, key: RuleKey, rule: &Rule, with_alerts: bool) -> 
         "evaluationTime": seconds(status.map_or(0, |status| status.duration)),
         "lastEvaluation": time(status.map(|status| status.evaluated_at)),
     });
-    if let Some(failure) = failure {
-        shown["lastError"] = json!(failure.fault.why);
+    if let Some(error) = error {
+        shown["lastError"] = json!(error);
+    }
+    if let Some(notice) = notice {
+        shown["held"] = json!(notice);
     }
 
     if rule.is_alerting() {

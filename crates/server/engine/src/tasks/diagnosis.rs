@@ -88,8 +88,9 @@ impl Engine {
     async fn writes_for(&self, task: Option<Name>) -> Writes {
         let groups = self.rule_groups(crate::GetRuleGroups { task, with_alerts: false });
         let (ingress, arrivals, groups) = tokio::join!(self.ingress(), self.arrivals(), groups);
+        let now = self.options().clock.wall();
         let rule_failures =
-            groups.iter().filter_map(|group| Some((group.id.clone(), group.failure()?))).collect();
+            groups.iter().filter_map(|group| Some((group.id.clone(), group.failure(now)?))).collect();
         Writes { ingress, arrivals, rule_failures }
     }
 

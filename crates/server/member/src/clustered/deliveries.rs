@@ -116,10 +116,7 @@ impl Delegator {
 
 impl Peers for Delegator {
     fn available(&self) -> Vec<MemberId> {
-        let Some(member) = self.member.upgrade() else { return Vec::new() };
-        let catalog = member.catalog();
-        let workers = catalog.members().filter(|peer| !peer.is_witness()).map(|peer| peer.id);
-        workers.filter(|id| *id != member.me() && catalog.is_available(*id)).collect()
+        self.member.upgrade().map(|member| member.available_workers()).unwrap_or_default()
     }
 
     fn attempt(

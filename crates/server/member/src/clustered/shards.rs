@@ -263,6 +263,13 @@ impl Member {
             || self.network.seen().iter().any(|seen| seen.about.id == id && seen.alive)
     }
 
+    /// The other members that can make requests for this one.
+    pub(super) fn available_workers(&self) -> Vec<MemberId> {
+        let catalog = self.catalog();
+        let workers = catalog.members().filter(|peer| !peer.is_witness()).map(|peer| peer.id);
+        workers.filter(|id| *id != self.me() && catalog.is_available(*id)).collect()
+    }
+
     /// The shard's leader, if the local replica knows one other than `leader`.
     pub fn replaced(&self, shard: u32, leader: MemberId) -> Option<MemberId> {
         self.replica(shard)?.group.status().known_leader().filter(|now| *now != leader)

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use model::Name;
 use pipeline::endpoint::EndpointRow;
 use pipeline::node::LiveSearch;
-use pipeline::nodes::rule_group::status::GroupStatus;
+use pipeline::rule_state::status::GroupStatus;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use pipeline::{Shard, Task};

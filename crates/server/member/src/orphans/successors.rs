@@ -9,7 +9,7 @@ use crate::rule_groups;
 use alerting::AlertKey;
 use futures::future::join_all;
 use model::{Name, TagSet};
-use pipeline::nodes::rule_group::status::{AlertState, GroupStatus, RuleStatus};
+use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus};
 use prometheus_rules::RuleKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

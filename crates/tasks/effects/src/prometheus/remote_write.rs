@@ -6,6 +6,12 @@ use prost::Message;
 /// The value that ends a series.
 pub(super) const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
+pub(super) const HEADERS: [(&str, &str); 3] = [
+    ("content-type", "application/x-protobuf"),
+    ("content-encoding", "snappy"),
+    ("x-prometheus-remote-write-version", "0.1.0"),
+];
+
 #[derive(Message)]
 struct WriteRequest {
     #[prost(message, repeated, tag = "1")]

@@ -1,7 +1,7 @@
 //! Reads the responses of Prometheus' query API.
 
 use model::{TagSet, Time};
-use pipeline::nodes::rule_group::evaluation::Fault;
+use pipeline::rule_state::evaluation::Fault;
 use prometheus_rules::results::Sample;
 use reqwest::StatusCode;
 use serde::Deserialize;
@@ -14,6 +14,17 @@ const SHOWN_BYTES_MAX: usize = 200;
 
 /// Begins the warnings that are about an expression, and not about missing data.
 const EXPRESSION_WARNING: &str = "PromQL ";
+
+/// Ends the line with which Prometheus counts further warnings or infos.
+const OMITTED: &str = "annotations omitted";
+
+/// The result of an instant query.
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub samples: Vec<Sample>,
+    /// The store's report that it lacks some data.
+    pub warning: Option<String>,
+}
 
 /// One series of a range query.
 pub struct RangeSeries {
@@ -55,27 +66,30 @@ struct Series {
     values: Vec<Point>,
 }
 
-pub(super) fn instant(status: StatusCode, body: &[u8], accepts_partial: bool) -> Result<Vec<Sample>, Fault> {
-    let data = data(status, body, accepts_partial)?;
-    match data.result_type.as_str() {
-        "vector" => all_series(&data)?.into_iter().map(sample).collect(),
+pub(super) fn instant(status: StatusCode, body: &[u8]) -> Result<Answer, Fault> {
+    let (data, warning) = data(status, body)?;
+    let samples = match data.result_type.as_str() {
+        "vector" => all_series(&data)?.into_iter().map(sample).collect::<Result<_, _>>()?,
         "scalar" => {
             let (_, text): Point = serde_json::from_str(data.result.get()).map_err(invalid)?;
-            Ok(vec![Sample { labels: TagSet::empty(), value: number(&text)?, is_histogram: false }])
+            vec![Sample { labels: TagSet::empty(), value: number(&text)?, is_histogram: false }]
         }
-        other => Err(Fault::of_rule(format!("its result is a {other}, and not a vector or scalar"))),
-    }
+        other => return Err(Fault::of_rule(format!("its result is a {other}, and not a vector or scalar"))),
+    };
+    Ok(Answer { samples, warning })
 }
 
 pub(super) fn range(status: StatusCode, body: &[u8]) -> Result<Vec<RangeSeries>, Fault> {
+    let time = |seconds: f64| ((seconds * 1000.0).round() as Time).saturating_mul(1_000_000);
     let convert = |series: Series| {
-        let values = series.values.iter().map(|(seconds, text)| Ok(((seconds * 1e9) as Time, number(text)?)));
+        let values = series.values.iter().map(|(seconds, text)| Ok((time(*seconds), number(text)?)));
         Ok(RangeSeries { values: values.collect::<Result<_, Fault>>()?, labels: TagSet::new(series.metric) })
     };
-    all_series(&data(status, body, true)?)?.into_iter().map(convert).collect()
+    all_series(&data(status, body)?.0)?.into_iter().map(convert).collect()
 }
 
-fn data(status: StatusCode, body: &[u8], accepts_partial: bool) -> Result<Data<'_>, Fault> {
+/// Also returns the first warning about missing data.
+fn data(status: StatusCode, body: &[u8]) -> Result<(Data<'_>, Option<String>), Fault> {
     let envelope = serde_json::from_slice::<Envelope<'_>>(body).ok();
     let Some(envelope) = envelope else {
         let shown = String::from_utf8_lossy(&body[..body.len().min(SHOWN_BYTES_MAX)]);
@@ -87,13 +101,10 @@ fn data(status: StatusCode, body: &[u8], accepts_partial: bool) -> Result<Data<'
         return Err(refusal(status, &envelope.error.unwrap_or_default()));
     };
 
-    let warning =
-        envelope.warnings.into_iter().flatten().find(|warning| !warning.starts_with(EXPRESSION_WARNING));
-    if !accepts_partial && (envelope.is_partial || warning.is_some()) {
-        let why = warning.map(|warning| format!(": {warning}")).unwrap_or_default();
-        return Err(Fault::of_store(format!("the store has returned a partial result{why}")));
-    }
-    Ok(data)
+    let is_about_data =
+        |warning: &String| !warning.starts_with(EXPRESSION_WARNING) && !warning.ends_with(OMITTED);
+    let warning = envelope.warnings.into_iter().flatten().find(is_about_data);
+    Ok((data, warning.or(envelope.is_partial.then(|| "the result is partial".to_owned()))))
 }
 
 fn refusal(status: StatusCode, text: &str) -> Fault {
@@ -133,12 +144,12 @@ fn invalid(why: impl std::fmt::Display) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pipeline::nodes::rule_group::evaluation::Culprit;
+    use pipeline::rule_state::evaluation::Culprit;
     use serde_json::{Value, json};
 
-    fn values(body: &Value, accepts_partial: bool) -> Result<Vec<String>, Culprit> {
-        let samples = instant(StatusCode::OK, body.to_string().as_bytes(), accepts_partial);
-        Ok(samples.map_err(|fault| fault.culprit)?.iter().map(|sample| sample.value.to_string()).collect())
+    fn values(body: &Value) -> Result<Vec<String>, Culprit> {
+        let answer = instant(StatusCode::OK, body.to_string().as_bytes()).map_err(|fault| fault.culprit)?;
+        Ok(answer.samples.iter().map(|sample| sample.value.to_string()).collect())
     }
 
     fn success(kind: &str, result: Value) -> Value {
@@ -149,23 +160,24 @@ mod tests {
     fn vectors_and_scalars_are_results() {
         let vector =
             json!([{"metric": {}, "value": [1, "+Inf"]}, {"value": [1, "NaN"]}, {"histogram": [1, {}]}]);
-        assert_eq!(values(&success("vector", vector), false).unwrap(), ["inf", "NaN", "0"]);
-        assert_eq!(values(&success("scalar", json!([1.5, "2"])), false).unwrap(), ["2"]);
-        assert_eq!(values(&success("vector", Value::Null), false), Ok(Vec::new()));
-        assert_eq!(values(&success("matrix", json!([])), false), Err(Culprit::Rule));
+        assert_eq!(values(&success("vector", vector)).unwrap(), ["inf", "NaN", "0"]);
+        assert_eq!(values(&success("scalar", json!([1.5, "2"]))).unwrap(), ["2"]);
+        assert_eq!(values(&success("vector", Value::Null)), Ok(Vec::new()));
+        assert_eq!(values(&success("matrix", json!([]))), Err(Culprit::Rule));
     }
 
     #[test]
-    fn missing_data_is_no_empty_result() {
+    fn only_warnings_about_data_are_reported() {
         for (key, value, is_partial) in [
             ("isPartial", json!(true), true),
             ("warnings", json!(["receive series from store-1: connection refused"]), true),
             ("warnings", json!(["PromQL warning: bucket label \"le\" is missing"]), false),
+            ("warnings", json!(["1 more warning annotations omitted"]), false),
         ] {
             let mut body = success("vector", json!([]));
             body[key] = value;
-            assert_eq!(values(&body, false).err(), is_partial.then_some(Culprit::Store), "{body}");
-            assert_eq!(values(&body, true), Ok(Vec::new()));
+            let answer = instant(StatusCode::OK, body.to_string().as_bytes()).unwrap();
+            assert_eq!(answer.warning.is_some(), is_partial, "{body}");
         }
     }
 
@@ -179,7 +191,7 @@ mod tests {
             (200, "<html>Sign in</html>", Culprit::Store),
             (200, r#"{"status":"success"}"#, Culprit::Store),
         ] {
-            let fault = instant(StatusCode::from_u16(status).unwrap(), body.as_bytes(), false).unwrap_err();
+            let fault = instant(StatusCode::from_u16(status).unwrap(), body.as_bytes()).unwrap_err();
             assert_eq!(fault.culprit, culprit, "{status} {body}");
         }
     }

@@ -1,43 +1,33 @@
 //! The client of one store, and the list of those that are configured.
 
 use super::client::{ClientSettings, StoreClient};
-use super::response::{self, RangeSeries};
-use super::{compute, remote_write};
-use crate::clusters::response_budget;
-use bytes::Bytes;
-use http_client::{SettingError, root_cause};
+use super::compute;
+use super::read_back::ReadBack;
+use super::response::{self, Answer, RangeSeries};
+use super::routes::{Endpoint, Relays, Replica, Reply, Request, Routes, UNCOUNTED_BYTES};
+use http_client::SettingError;
 use limits::{Failure, permanent};
 use model::{TagSet, Time};
-use pipeline::nodes::rule_group::evaluation::Fault;
+use parking_lot::Mutex;
+use pipeline::rule_state::evaluation::{Culprit, Fault};
 use prometheus_rules::Group;
 use prometheus_rules::results::Sample;
-use reqwest::{Response, StatusCode, Url};
+use reqwest::{StatusCode, Url};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// The limit on the response to one query.
-const RESPONSE_BYTES_MAX: usize = 64 << 20;
-
-/// A response up to this size does not count against the memory for responses.
-const UNCOUNTED_BYTES: usize = 256 << 10;
-
-/// As many as Prometheus sends in one request.
-const SAMPLES_PER_WRITE: usize = 2000;
-
-/// The part of a refusal's body that an error shows.
-const REFUSAL_BYTES_MAX: usize = 300;
-
 /// A `[[prometheus]]` section.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     pub name: String,
-    pub url: String,
-    /// Empty if nothing is written.
-    pub remote_write_url: String,
-    /// Empty means `url`.
+    /// One for each replica.
+    pub urls: Vec<String>,
+    /// One for each replica, one for all, or none if nothing is written.
+    pub remote_write_urls: Vec<String>,
+    /// Empty means the first of `urls`.
     pub external_url: String,
     pub evaluation_interval: Duration,
     pub query_offset: Duration,
@@ -56,12 +46,18 @@ pub struct Store {
     pub external_labels: TagSet,
     /// Without credentials and a final slash.
     pub external_url: String,
-    query_url: Url,
-    range_url: Url,
-    write_url: Option<Url>,
-    timeout: Duration,
-    requests: Semaphore,
-    client: StoreClient,
+    pub(super) routes: Arc<Routes>,
+    pub(super) read_back: Mutex<ReadBack>,
+}
+
+/// The instant query of a rule.
+pub(super) struct RuleQuery<'a> {
+    pub expr: &'a str,
+    pub time: Time,
+    /// The group has `partial_response_strategy: warn`.
+    pub accepts_partial: bool,
+    /// It reads what its group has just written.
+    pub reads_writes: bool,
 }
 
 /// In the order of the configuration.
@@ -86,27 +82,48 @@ impl Stores {
             }
         })
     }
+
+    pub fn set_relays(&self, relays: &Arc<dyn Relays>) {
+        for store in &self.0 {
+            *store.routes.relays.lock() = Some(relays.clone());
+        }
+    }
 }
 
 impl Store {
     pub fn new(settings: Settings) -> Result<Store, SettingError> {
         let parse = |key: &str, text: &str| Url::parse(text).map_err(|error| format!("{key}: {error}"));
-        let base = parse("url", &settings.url)?;
-        let endpoint = |name: &str| {
-            let mut url = base.clone();
-            url.set_path(&format!("{}/api/v1/{name}", base.path().trim_end_matches('/')));
-            url
-        };
+        let mut replicas = Vec::new();
+        for (at, url) in settings.urls.iter().enumerate() {
+            let base = parse("url", url)?;
+            let endpoint = |name: &str| {
+                let mut url = base.clone();
+                url.set_path(&format!("{}/api/v1/{name}", base.path().trim_end_matches('/')));
+                url
+            };
+            replicas.push(Replica {
+                query_url: endpoint("query"),
+                range_url: endpoint("query_range"),
+                write_url: settings
+                    .remote_write_urls
+                    .get(at)
+                    .map(|url| parse("remote-write-url", url))
+                    .transpose()?,
+                permits: Semaphore::new(settings.concurrency),
+            });
+        }
 
-        let write_url = Some(&settings.remote_write_url).filter(|url| !url.is_empty());
+        let first = parse("url", settings.urls.first().map_or("", String::as_str))?;
         let external_url = if settings.external_url.is_empty() {
-            format!("{}{}", base.origin().ascii_serialization(), base.path())
+            format!("{}{}", first.origin().ascii_serialization(), first.path())
         } else {
             settings.external_url
         };
 
+        let client = StoreClient::new(settings.client)?;
         let nanos = |duration: Duration| i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX);
         Ok(Store {
+            routes: Arc::new(Routes::new(settings.name.clone(), client, replicas, settings.timeout)),
             name: settings.name,
             evaluation_interval: nanos(settings.evaluation_interval),
             query_offset: nanos(settings.query_offset),
@@ -114,12 +131,7 @@ impl Store {
                 settings.external_labels.iter().filter(|(_, value)| !value.is_empty()),
             ),
             external_url: external_url.trim_end_matches('/').to_owned(),
-            query_url: endpoint("query"),
-            range_url: endpoint("query_range"),
-            write_url: write_url.map(|url| parse("remote-write-url", url)).transpose()?,
-            timeout: settings.timeout,
-            requests: Semaphore::new(settings.concurrency),
-            client: StoreClient::new(settings.client)?,
+            read_back: Mutex::default(),
         })
     }
 
@@ -129,17 +141,66 @@ impl Store {
     }
 
     pub fn is_writable(&self) -> bool {
-        self.write_url.is_some()
+        self.routes.replicas.iter().any(|replica| replica.write_url.is_some())
     }
 
-    /// An instant query. A result for which the store has lacked some data is a fault, unless `accepts_partial`.
-    pub async fn query(&self, expr: &str, time: Time, accepts_partial: bool) -> Result<Vec<Sample>, Fault> {
-        let form = format!("query={}&time={}", gofmt::url::query_escape(expr), rfc3339(time));
-        self.read(&self.query_url, form, |status, body| response::instant(status, body, accepts_partial))
-            .await
+    /// Makes a request for a member that cannot reach the store.
+    pub async fn send_for_peer(&self, replica: usize, request: &Request) -> Result<Reply, Fault> {
+        self.routes.in_time(self.routes.send_directly(replica, request)).await
     }
 
-    /// The values of an expression every `step` nanoseconds.
+    /// An instant query, whose result may lack data.
+    pub async fn query(&self, expr: &str, time: Time) -> Result<Vec<Sample>, Fault> {
+        let query = RuleQuery { expr, time, accepts_partial: true, reads_writes: false };
+        Ok(self.evaluate(&query).await?.samples)
+    }
+
+    /// Asks for a complete result first, because a Thanos without stores otherwise returns an empty one. If that fails, any
+    /// series that a second attempt returns still count.
+    pub(super) async fn evaluate(&self, query: &RuleQuery<'_>) -> Result<Answer, Fault> {
+        let attempts = async {
+            let (fault, status) = match self.instant(query, query.accepts_partial).await {
+                Ok(answer) => return Ok(answer),
+                Err(failure) => failure,
+            };
+
+            let may_be_partial = status == Some(StatusCode::UNPROCESSABLE_ENTITY) && !query.accepts_partial;
+            if !may_be_partial && !status.is_some_and(|status| status.is_server_error()) {
+                return Err(fault);
+            }
+
+            match self.instant(query, true).await {
+                Ok(answer) if fault.culprit == Culprit::Store || answer.warning.is_some() => Ok(answer),
+                Ok(answer) if !answer.samples.is_empty() => Ok(Answer { warning: Some(fault.why), ..answer }),
+                _ => Err(fault),
+            }
+        };
+
+        let mut answer = self.routes.in_time(attempts).await?;
+        answer.warning.take_if(|_| query.accepts_partial);
+        Ok(answer)
+    }
+
+    /// The error has the status of the last reply, if there was one.
+    async fn instant(
+        &self,
+        query: &RuleQuery<'_>,
+        partial: bool,
+    ) -> Result<Answer, (Fault, Option<StatusCode>)> {
+        let expr = gofmt::url::query_escape(query.expr);
+        let form = format!("query={expr}&time={}&partial_response={partial}", rfc3339(query.time));
+        let endpoint = if query.reads_writes { Endpoint::ConsistentQuery } else { Endpoint::Query };
+
+        let status = Mutex::new(None);
+        let read = |reply: &Reply| {
+            *status.lock() = Some(reply.status);
+            parse(reply, response::instant)
+        };
+        let result = self.routes.query(&Request { endpoint, body: form.into() }, read).await;
+        result.map_err(|fault| (fault, status.into_inner()))
+    }
+
+    /// The values of an expression every `step` nanoseconds, including the end of the period. The result may lack data.
     pub async fn query_range(
         &self,
         expr: &str,
@@ -147,102 +208,44 @@ impl Store {
         step: i64,
     ) -> Result<Vec<RangeSeries>, Fault> {
         let expr = gofmt::url::query_escape(expr);
-        let seconds = (step / 1_000_000_000).max(1);
+        let seconds = (step / 1_000_000).max(1) as f64 / 1000.0;
         let form = format!(
             "query={expr}&start={}&end={}&step={seconds}",
             rfc3339(period.start),
             rfc3339(period.end)
         );
-        self.read(&self.range_url, form, response::range).await
+
+        let request = Request { endpoint: Endpoint::QueryRange, body: form.into() };
+        self.routes.in_time(self.routes.query(&request, |reply| parse(reply, response::range))).await
     }
 
-    async fn read<T>(
-        &self,
-        url: &Url,
-        form: String,
-        parse: impl FnOnce(StatusCode, &[u8]) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
-        let headers = [("Content-Type", "application/x-www-form-urlencoded")];
-        self.exchange(url, &headers, form.into(), async |mut response: Response| {
-            let mut memory = response_budget().reserve();
-            let mut body = Vec::new();
-            while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(&error))? {
-                body.extend_from_slice(&chunk);
-                if body.len() > RESPONSE_BYTES_MAX {
-                    return Err(Fault::of_rule(format!(
-                        "its result has more than {} MB",
-                        RESPONSE_BYTES_MAX >> 20
-                    )));
-                }
-
-                // The parsed result takes about as much again.
-                if !memory.take_share(2 * body.len().saturating_sub(UNCOUNTED_BYTES)) {
-                    return Err(Fault::of_rule("there is no memory for its result"));
-                }
-            }
-            compute(body.len() > UNCOUNTED_BYTES, || parse(response.status(), &body))
-        })
-        .await
-    }
-
-    /// Makes one attempt. Without a `remote-write-url` it does nothing.
-    pub(super) async fn write(&self, time: Time, series: &[(TagSet, f64)]) -> Result<(), Fault> {
-        for part in series.chunks(SAMPLES_PER_WRITE) {
-            self.send_samples(time, part).await?;
-        }
-        Ok(())
-    }
-
-    /// Sends a request without samples, which shows whether the store accepts writes.
-    pub(super) async fn probe_write(&self) -> Result<(), Fault> {
-        self.send_samples(0, &[]).await
-    }
-
-    async fn send_samples(&self, time: Time, series: &[(TagSet, f64)]) -> Result<(), Fault> {
-        let Some(url) = &self.write_url else { return Ok(()) };
-        let headers = [
-            ("Content-Type", "application/x-protobuf"),
-            ("Content-Encoding", "snappy"),
-            ("X-Prometheus-Remote-Write-Version", "0.1.0"),
-        ];
-        let body = remote_write::encode(time, series).into();
-
-        let written = self.exchange(url, &headers, body, check_written).await;
-        written.map_err(|fault| Fault { why: format!("remote write: {}", fault.why), ..fault })
-    }
-
-    /// The timeout includes the wait for the store's other requests, so that a store that hangs builds up no queue.
-    async fn exchange<T>(
-        &self,
-        url: &Url,
-        headers: &[(&'static str, &'static str)],
-        body: Bytes,
-        read: impl AsyncFnOnce(Response) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
-        let exchange = async {
-            let _permit = self.requests.acquire().await;
-            read(self.client.post(url, headers, body).await.map_err(Fault::of_store)?).await
+    /// Whether the store has a sample of a series that was written for `time`.
+    pub(super) async fn has_sample(&self, series: &TagSet, time: Time) -> Result<bool, Fault> {
+        let is_plain = |name: &str| name.chars().all(|char| char.is_ascii_alphanumeric() || char == '_');
+        let matcher = |(name, value): (&str, &str)| {
+            let name = if is_plain(name) { name.to_owned() } else { gofmt::quote(name) };
+            format!("{name}={}", gofmt::quote(value))
         };
 
-        let timed_out = |_| Fault::of_store(format!("the store has not responded within {:?}", self.timeout));
-        tokio::time::timeout(self.timeout, exchange).await.map_err(timed_out)?
+        let matchers: Vec<String> = series.iter().map(matcher).collect();
+        let samples = self.query(&format!("count_over_time({{{}}}[1s])", matchers.join(",")), time).await?;
+        Ok(!samples.is_empty())
+    }
+
+    /// Checks one sample that was written a while ago. Fails while queries keep missing such samples.
+    pub(super) async fn check_read_back(&self) -> Result<(), Fault> {
+        let due = self.read_back.lock().take_due();
+        if let Some((series, time)) = due
+            && let Ok(was_found) = self.has_sample(&series, time).await
+        {
+            self.read_back.lock().note(was_found);
+        }
+        self.read_back.lock().verdict()
     }
 }
 
-fn unreachable(error: &reqwest::Error) -> Fault {
-    Fault::of_store(format!("cannot reach the store: {}", root_cause(error)))
-}
-
-async fn check_written(response: Response) -> Result<(), Fault> {
-    let status = response.status();
-    let body = http_client::beginning(response, REFUSAL_BYTES_MAX).await;
-    if status.is_success() {
-        return Ok(());
-    }
-
-    let why = format!("the store responds with {status}: {}", String::from_utf8_lossy(&body).trim());
-    let is_about_samples = matches!(status, StatusCode::BAD_REQUEST | StatusCode::CONFLICT);
-    Err(if is_about_samples { Fault::of_rule(why) } else { Fault::of_store(why) })
+fn parse<T>(reply: &Reply, read: fn(StatusCode, &[u8]) -> Result<T, Fault>) -> Result<T, Fault> {
+    compute(reply.body.len() > UNCOUNTED_BYTES, || read(reply.status, &reply.body))
 }
 
 /// All stores accept this form, whereas Loki reads a number as nanoseconds.

@@ -3,6 +3,7 @@
 
 use super::Store;
 use super::remote_write::STALE;
+use super::writes::Write;
 use crate::Effects;
 use model::{Name, TagSet, Time};
 use parking_lot::Mutex;
@@ -25,9 +26,9 @@ struct GroupSeries {
 pub(super) struct Target {
     pub shard: u32,
     pub store: Arc<Store>,
-    /// In nanoseconds, as is `interval`.
+    /// In nanoseconds.
     pub query_offset: i64,
-    pub interval: i64,
+    pub interval: Duration,
 }
 
 impl WrittenSeries {
@@ -48,6 +49,11 @@ impl WrittenSeries {
         let gone = before.into_iter().filter(|labels| !series.contains(labels)).collect();
         group.by_rule.insert(rule, series);
         gone
+    }
+
+    /// What a rule has last written on this member.
+    pub(super) fn of(&self, task: &Name, rule: RuleKey) -> Option<Vec<TagSet>> {
+        Some(self.0.lock().get(task)?.by_rule.get(&rule)?.iter().cloned().collect())
     }
 
     /// Another member evaluates the groups of this shard now.
@@ -76,16 +82,17 @@ impl Effects {
     pub(super) fn retire_series(&self, task: &Name, time: Time, is_kept: impl Fn(RuleKey) -> bool) {
         let Some((target, series)) = self.written.take(task, is_kept) else { return };
         self.runtime.spawn(async move {
-            tokio::time::sleep(2 * Duration::from_nanos(target.interval.unsigned_abs())).await;
-            mark_stale(&target.store, time.saturating_sub(target.query_offset), series).await;
+            tokio::time::sleep(2 * target.interval).await;
+            mark_stale(&target, time.saturating_sub(target.query_offset), series, target.interval).await;
         });
     }
 }
 
-/// The markers have a request of their own, because a store refuses a whole request if another rule has taken over one series.
-pub(super) async fn mark_stale(store: &Store, time: Time, series: Vec<TagSet>) {
-    let markers: Vec<(TagSet, f64)> = series.into_iter().map(|labels| (labels, STALE)).collect();
-    if let Err(fault) = store.write(time, &markers).await {
-        tracing::debug!(store = store.name, why = fault.why, "cannot mark series as stale");
+/// The markers have a write of their own, whose failure is no error: another rule may have taken over a series.
+pub(super) async fn mark_stale(target: &Target, time: Time, series: Vec<TagSet>, patience: Duration) {
+    let series = series.into_iter().map(|labels| (labels, STALE)).collect();
+    let write = Write { time, series, retry_period: target.interval };
+    if let Err(failure) = write.send(&target.store.routes, patience).await {
+        tracing::debug!(store = target.store.name, why = failure.fault.why, "cannot mark series as stale");
     }
 }

@@ -3,6 +3,7 @@
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
 use crate::resource::Resource;
+use crate::rule_state::status::GroupStatus;
 use model::{Event, Identity, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -100,11 +101,14 @@ pub enum Request {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RulesRequest {
     /// Writes `alert_series`, and evaluates the task's rules in order. The response consists of
-    /// [`crate::nodes::rule_group::evaluation::Part`]s.
+    /// [`crate::rule_state::evaluation::Part`]s.
     Evaluate {
         time: Time,
         /// The labels and values of `ALERTS` and `ALERTS_FOR_STATE`.
         alert_series: Vec<(TagSet, f64)>,
+        /// The group's status before this evaluation. A call from a checkpoint gets it from [`crate::Shard::complete_call`].
+        #[serde(skip)]
+        previous: Arc<GroupStatus>,
     },
     /// The group has stopped, so the series that it has written are stale.
     End { time: Time },

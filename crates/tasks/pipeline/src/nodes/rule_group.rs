@@ -2,10 +2,8 @@
 //!
 //! The compiler adds a `where` and an ordinary `alert` for each alerting rule. Those decide what is pending and what fires.
 
-pub mod evaluation;
 mod series;
 mod source;
-pub mod status;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +20,7 @@ use model::{Event, Level, TagSet};
 use prometheus_rules::{GroupTask, Rule, RuleKey, Rules};
 use std::sync::{Arc, LazyLock};
 use tick::Value;
+use tick::ast::Expr;
 
 pub static KIND: Kind = Kind {
     name: "ruleGroup",
@@ -42,10 +41,13 @@ const RULE_FIELD: &str = "rule";
 /// The field with the level that the label `severity` stands for, or `OK` once the series has left the result.
 const LEVEL_FIELD: &str = "level";
 
+/// The field with the corrected start of a pending period. Points have it only after missed results.
+pub(crate) const PENDING_FIELD: &str = "pending_since";
+
 const VALUE_FIELD: &str = "value";
 
 /// By level. All rules share them.
-static LEVEL_CONDITIONS: LazyLock<[Vec<Value>; 4]> =
+static LEVEL_CONDITIONS: LazyLock<[Arc<Expr>; 4]> =
     LazyLock::new(|| Level::ALL.map(|level| lambda(&format!("\"{LEVEL_FIELD}\" == '{}'", level.name()))));
 
 pub struct RuleGroup(pub Arc<Rules>);
@@ -61,7 +63,7 @@ impl RuleGroup {
 pub(crate) fn alert(task: &GroupTask, key: RuleKey, rule: &Rule) -> Vec<Setting> {
     let string = |text: String| vec![Value::String(text.as_str().into())];
     let annotation = |name: &str| format!("(index .Fields \"{}{name}\")", Event::ANNOTATION_PREFIX);
-    let has_level = |level: Level| LEVEL_CONDITIONS[level as usize].clone();
+    let has_level = |level: Level| vec![Value::Lambda(LEVEL_CONDITIONS[level as usize].clone())];
     let [summary, message, description] = ["summary", "message", "description"].map(annotation);
 
     vec![
@@ -78,13 +80,13 @@ pub(crate) fn alert(task: &GroupTask, key: RuleKey, rule: &Rule) -> Vec<Setting>
     ]
 }
 
-/// The argument of the `where` that selects the points of a rule.
-pub(crate) fn filter(key: RuleKey) -> Vec<Value> {
+/// The condition of the `where` that selects the points of a rule.
+pub(crate) fn filter(key: RuleKey) -> Arc<Expr> {
     lambda(&format!("\"{RULE_FIELD}\" == {}", key.number()))
 }
 
-fn lambda(source: &str) -> Vec<Value> {
-    vec![Value::Lambda(tick::parse_lambda(source).expect("a comparison of a field with a literal"))]
+fn lambda(source: &str) -> Arc<Expr> {
+    tick::parse_lambda(source).expect("a comparison of a field with a literal")
 }
 
 /// The ID that a rule's alert node gives to these tags.

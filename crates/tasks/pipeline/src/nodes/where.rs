@@ -15,7 +15,7 @@ pub static KIND: Kind = Kind {
     provides: None,
     joins: false,
     grouped: true,
-    create: |args| Ok(Box::new(Where { filter: args.one()? })),
+    create: |args| Ok(Box::new(Where { filter: args.one()?, ignores_tags: false })),
     properties: &[],
     counters: &[],
 };
@@ -23,11 +23,14 @@ pub static KIND: Kind = Kind {
 #[derive(Debug)]
 pub struct Where {
     pub filter: Arc<Expr>,
+    /// For the node of a Prometheus rule, whose series may have any label.
+    pub ignores_tags: bool,
 }
 
 impl Where {
     fn compiled(&self) -> Result<Predicate, String> {
-        compile_lambda(&self.filter, "Failed to compile expression in where clause").map(Predicate::new)
+        let lambda = compile_lambda(&self.filter, "Failed to compile expression in where clause")?;
+        Ok(Predicate::new(lambda).ignoring_tags(self.ignores_tags))
     }
 }
 

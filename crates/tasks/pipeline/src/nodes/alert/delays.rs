@@ -46,10 +46,10 @@ impl Clocks {
         level
     }
 
-    /// Moves the start of each running period to the next point, by [`start`].
-    pub fn restart(&mut self) {
+    /// Moves the start of each running period to `time`, or by [`start`] to the next point if that is earlier.
+    pub fn restart(&mut self, time: Time) {
         for since in self.reached.iter_mut().flatten() {
-            *since = Time::MAX;
+            *since = time;
         }
     }
 

@@ -45,6 +45,12 @@ impl Rules {
         Ok(Rules { rules, has_stateful_condition })
     }
 
+    /// See [`Predicate::ignoring_tags`].
+    pub fn ignoring_tags(self, ignores_tags: bool) -> Rules {
+        let convert = |rule: Rule| Rule { predicate: rule.predicate.ignoring_tags(ignores_tags), ..rule };
+        Rules { rules: self.rules.map(|rule| rule.map(convert)), ..self }
+    }
+
     pub fn is_stateful(&self) -> bool {
         self.rules.iter().flatten().any(|rule| rule.lambda.is_stateful())
     }

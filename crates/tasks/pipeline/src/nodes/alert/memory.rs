@@ -201,14 +201,14 @@ impl Memory {
         &mut both.0
     }
 
-    /// Restarts each pending period at the next point.
-    pub fn restart_clocks(&mut self) {
+    /// Restarts each pending period at `time`, or at the next point if that is earlier.
+    pub fn restart_clocks(&mut self, time: Time) {
         match &mut self.history {
             Extra::None | Extra::History(_) => {}
-            Extra::Clocks(both) => both.0.restart(),
+            Extra::Clocks(both) => both.0.restart(time),
             Extra::Expiring(all) => {
                 if let Some(clocks) = &mut all.clocks {
-                    clocks.restart();
+                    clocks.restart(time);
                 }
             }
         }

@@ -177,7 +177,7 @@ impl Operator {
         let global_state_changes_only = cx.server.global_handlers.state_changes_only.then_some(0);
         Ok(Operator {
             templates,
-            rules: Rules::compile(&alert.levels, &alert.resets)?,
+            rules: Rules::compile(&alert.levels, &alert.resets)?.ignoring_tags(alert.rule.is_some()),
             watched: WatchedValue::of(&alert.levels),
             delays: alert.delays,
             latency: Cadence::of(cx.cadences).latency(),
@@ -403,6 +403,7 @@ impl Operator {
 
         let evaluated = EvaluatedLevel { level, time: rows.times[row], point: Some((rows, row)) };
         let level = self.warm_up(cx, states, group, evaluated);
+        self.correct_pending_period(states, group, rows, row);
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
         Operator::summarize_state(cx, states, group, level, rows.times[row]);

@@ -1,7 +1,5 @@
 //! The operator of a rule group. It starts the evaluations, and tracks which alerts enter and leave their results.
 
-use super::evaluation::{Culprit, Part, ResultAlert, RuleResult};
-use super::status::{AlertState, Failure, GroupStatus, RuleStatus, TrackedAlert, UnwrittenInput};
 use super::{alert_id, series};
 use crate::edge::{Flow, Mark, Message};
 use crate::group::Group;
@@ -10,6 +8,8 @@ use crate::node::{Cx, LiveRequest, Node, NodeResponse, Request, RulesRequest};
 use crate::nodes::query::schedule::Schedule;
 use crate::observed::Gap;
 use crate::reasons::NodeError;
+use crate::rule_state::evaluation::{Part, ResultAlert, RuleResult};
+use crate::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use crate::state::States;
 use model::{TagSet, Time};
 use prometheus_rules::Rules;
@@ -22,20 +22,6 @@ const EVALUATIONS: usize = 0;
 const MISSED: usize = 1;
 
 const MILLISECOND: i64 = 1_000_000;
-const MINUTE: i64 = 60_000 * MILLISECOND;
-
-/// How far back PromQL looks for a series' latest sample.
-const LOOKBACK: i64 = 5 * MINUTE;
-
-/// A store that was down for longer may have missed scrapes, which a short range needs.
-const STORE_OUTAGE_MIN: i64 = MINUTE / 2;
-
-/// After a longer time without results for any reason, the samples from before may have left the lookback.
-const OUTAGE_MIN: i64 = 4 * MINUTE;
-
-/// After an outage, series look absent until scrapes and recording rules have written again. A rule waits as long as the
-/// outage has lasted, up to this time.
-const CATCH_UP_MAX: i64 = 2 * MINUTE;
 
 pub(super) struct Source {
     rules: Arc<Rules>,
@@ -74,7 +60,8 @@ impl Source {
 
         if let Some(time) = started {
             let alert_series = series::alert_series(&state.status);
-            state.call = Some(call(cx, RulesRequest::Evaluate { time, alert_series }));
+            let previous = Arc::new(state.status.clone());
+            state.call = Some(call(cx, RulesRequest::Evaluate { time, alert_series, previous }));
             state.status.running_since = Some(time);
         }
     }
@@ -87,61 +74,23 @@ impl Source {
         time: Time,
         result: RuleResult,
     ) -> Option<Flow> {
-        let RuleResult { key, duration, alerts, unwritten_input } = result;
+        let RuleResult { key, duration, alerts, remarks } = result;
         let name = self.rules.name(key)?;
         let rule = status.rules.entry(key).or_default();
-        rule.evaluated_at = time;
-        rule.duration = duration;
-        self.note_input(rule, time, unwritten_input);
-
+        rule.note(time, duration, alerts.as_ref().err().cloned(), remarks);
         let alerts = match alerts {
             Ok(alerts) => alerts,
             Err(fault) => {
                 report(cx, name, &fault.why);
-                let since = rule.failure.as_ref().map_or(time, |failure| failure.since);
-                rule.failure = Some(Failure { fault, since });
                 return None;
             }
         };
 
-        self.note_success(rule, time);
-        if rule.ignored_until.is_some() {
-            return None;
-        }
-
         cx.expect_bytes(alerts.iter().map(ResultAlert::bytes).sum());
-        track(rule, time, alerts);
-        (!rule.alerts.is_empty()).then(|| Message::Stream(series::points(cx, key, name, rule)).into())
-    }
-
-    fn note_success(&self, rule: &mut RuleStatus, time: Time) {
-        let interval = self.rules.interval();
-        let observed_at = rule.succeeded_at.or(rule.failure.as_ref().map(|failure| failure.since));
-        let unobserved = observed_at.map_or(0, |last| time.saturating_sub(last) - interval);
-
-        let was_store_down =
-            rule.failure.as_ref().is_some_and(|failure| failure.fault.culprit == Culprit::Store);
-        let is_outage = unobserved > if was_store_down { STORE_OUTAGE_MIN } else { OUTAGE_MIN };
-
-        // In a group whose evaluations take minutes, every result follows a gap.
-        let has_just_waited = rule.ignored_until.is_some() && rule.failure.is_none();
-
-        // A rare rule must not lose a second evaluation.
-        if is_outage && interval <= LOOKBACK && !has_just_waited {
-            rule.ignored_until = Some(time.saturating_add(unobserved.min(CATCH_UP_MAX)));
-        }
-
-        // A time that is further ahead stems from a wrong clock.
-        rule.ignored_until.take_if(|until| *until <= time || *until > time.saturating_add(CATCH_UP_MAX));
-        rule.succeeded_at = Some(time);
-        rule.failure = None;
-    }
-
-    /// An input counts as unwritten for one more evaluation, in which the group that records it can catch up.
-    fn note_input(&self, rule: &mut RuleStatus, time: Time, unwritten: Option<String>) {
-        let recent = time.saturating_sub(self.rules.interval())..time;
-        let earlier = rule.unwritten_input.take().filter(|input| recent.contains(&input.latest));
-        rule.unwritten_input = unwritten.map(|metric| UnwrittenInput { metric, latest: time }).or(earlier);
+        let held = track(rule, time, alerts);
+        let changing: Vec<&TrackedAlert> =
+            rule.alerts.values().filter(|alert| !held.contains(&alert.latest.tags)).collect();
+        (!changing.is_empty()).then(|| Message::Stream(series::points(cx, key, name, rule, &changing)).into())
     }
 
     /// Drops the alerts that have ended, and those of removed rules. Returns the marks that end their groups.
@@ -151,10 +100,8 @@ impl Source {
             ended.extend(removed.alerts.into_keys());
         }
 
-        let has_ended =
-            |alert: &TrackedAlert| alert.absent_since.is_some() && alert.state == AlertState::Inactive;
         for rule in status.rules.values_mut() {
-            ended.extend(rule.alerts.extract_if(.., |_, alert| has_ended(alert)).map(|(tags, _)| tags));
+            ended.extend(rule.alerts.extract_if(.., |_, alert| alert.has_ended()).map(|(tags, _)| tags));
         }
 
         // A mark reaches the alert nodes of all rules.
@@ -165,25 +112,28 @@ impl Source {
     }
 }
 
-/// Replaces the alerts of a rule by those of a result. The others are kept as absent.
-fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) {
-    let may_resolve = rule.unwritten_input.is_none();
-    for alert in rule.alerts.values_mut() {
-        if may_resolve || alert.state != AlertState::Firing {
-            alert.absent_since.get_or_insert(time);
-        } else {
-            // Its `keep_firing_for` must not run out either.
-            alert.absent_since = None;
-        }
-    }
-
+/// Replaces the alerts of a rule by those of a result. The others are kept as absent, unless they are held. Returns the tags
+/// of those.
+fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) -> BTreeSet<TagSet> {
+    let mut lacking = std::mem::take(&mut rule.alerts);
     for latest in alerts {
-        let known = rule.alerts.get(&latest.tags).filter(|known| known.state != AlertState::Inactive);
-        let state = known.map_or(AlertState::Inactive, |known| known.state);
+        let known = lacking.remove(&latest.tags).filter(|known| !known.has_ended());
+        let state = known.as_ref().map_or(AlertState::Inactive, |known| known.state);
         let active_at = known.map_or(time, |known| known.active_at);
         rule.alerts
             .insert(latest.tags.clone(), TrackedAlert { latest, state, active_at, absent_since: None });
     }
+
+    let mut held = BTreeSet::new();
+    for (tags, mut alert) in lacking {
+        if alert.absent_since.is_none() && rule.hold(&tags).is_some() {
+            held.insert(tags.clone());
+        } else {
+            alert.absent_since.get_or_insert(time);
+        }
+        rule.alerts.insert(tags, alert);
+    }
+    held
 }
 
 /// Returns the index and the sequence of the call.

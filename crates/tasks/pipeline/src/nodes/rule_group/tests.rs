@@ -1,19 +1,21 @@
 //! Tests of a rule group on a shard, with given results.
 
-use super::evaluation::{Fault, Part, ResultAlert, RuleResult};
-use super::status::GroupStatus;
 use crate::compile::compile_with;
 use crate::fixture::Store;
 use crate::node::{Call, ExpiringAlert, LiveSearch, NodeResponse, Request, RulesRequest};
 use crate::nodes::deadman;
+use crate::rule_state::assessment::{Assessment, Hold, Remarks};
+use crate::rule_state::evaluation::{Fault, Part, ResultAlert, RuleResult};
+use crate::rule_state::status::GroupStatus;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
 use model::{Level, Purpose, TagSet, Time};
 use prometheus_rules::RuleFile;
 use prometheus_rules::results::selector;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use test_support::chance::Chance;
 
 const MINUTE: i64 = 60_000_000_000;
 
@@ -79,48 +81,48 @@ impl Ruler {
         self.shard.load(&store, &mut |_| Some(self.task.clone())).unwrap();
     }
 
-    /// The next evaluation. Each rule's result is the hosts of a string, one letter each, or a failure for `!`. With capitals
-    /// or `?`, the rule has an unwritten input. Returns the events, as `ID LEVEL`.
+    fn next_call(&mut self) -> Call {
+        (0..3).find_map(|_| self.tick(self.shard.due().max(self.now)).pop()).expect("an evaluation")
+    }
+
+    /// The next evaluation. Each rule's result is the hosts of a string, one letter each, or a failure for `!`. A result with `?`
+    /// holds the alert of host `a`, and one with `5` holds all as cluster version 5 does. Returns the events, as `ID LEVEL`.
     fn evaluate(&mut self, results: &[&str]) -> Vec<String> {
-        let call =
-            (0..3).find_map(|_| self.tick(self.shard.due().max(self.now)).pop()).expect("an evaluation");
+        let call = self.next_call();
         self.respond(&call, results)
     }
 
     fn respond(&mut self, call: &Call, results: &[&str]) -> Vec<String> {
+        let rules = self.task.rule_group().unwrap().iter().zip(results);
+        let results = rules.map(|((key, rule), hosts)| {
+            let labels = |host: char| TagSet::new([("alertname", rule.name()), ("host", &host.to_string())]);
+            let alerts = hosts.chars().filter(char::is_ascii_lowercase).map(labels).map(alert).collect();
+            let alerts = if *hosts == "!" { Err(Fault::of_store("down")) } else { Ok(alerts) };
+
+            let mut remarks = Remarks::None;
+            if hosts.contains('?') {
+                let held = [(labels('a'), Hold { certain_at: 0, waited: 0 })].into();
+                remarks = Remarks::Version6(Box::new(Assessment { held, ..Assessment::default() }));
+            } else if hosts.contains('5') {
+                remarks = Remarks::Version5("held".into());
+            }
+            RuleResult { key, duration: 0, alerts, remarks }
+        });
+        self.apply(call, results.collect())
+    }
+
+    fn apply(&mut self, call: &Call, results: Vec<RuleResult>) -> Vec<String> {
         let Request::Rules(RulesRequest::Evaluate { alert_series, .. }) = &call.request else {
             panic!("{call:?}")
         };
         self.alert_series = alert_series.iter().map(|(labels, _)| selector(labels)).collect();
-
-        let rules = self.task.rule_group().unwrap().iter().zip(results);
-        let results = rules.map(|((key, rule), hosts)| {
-            let alert = |host: char| {
-                let labels = TagSet::new([("alertname", rule.name()), ("host", &host.to_string())]);
-                let annotations = TagSet::new([("summary", format!("about {host}"))]);
-                ResultAlert {
-                    tags: labels.clone(),
-                    labels,
-                    annotations,
-                    value: f64::NAN,
-                    level: Level::Warning,
-                }
-            };
-            let alerts = if *hosts == "!" {
-                Err(Fault::of_store("down"))
-            } else {
-                Ok(hosts.to_lowercase().chars().filter(|host| *host != '?').map(alert).collect())
-            };
-            let is_unwritten = hosts.contains(|host: char| host == '?' || host.is_uppercase());
-            RuleResult { key, duration: 0, alerts, unwritten_input: is_unwritten.then(|| "load".into()) }
-        });
 
         let response = NodeResponse {
             task: call.task.clone(),
             node: call.node.clone(),
             call: (call.identity.index, call.identity.sequence),
             last: true,
-            bytes: Part(results.collect()).encode(),
+            bytes: Part(results).encode(),
         };
         let mut effects = Effects::default();
         self.index += 1;
@@ -128,9 +130,17 @@ impl Ruler {
 
         let events = effects.events.iter().filter(|event| event.purpose == Purpose::Alert);
         events
-            .inspect(|event| assert!(event.state.message.starts_with("about ")))
+            .inspect(|event| assert_eq!(event.state.message, "about it"))
             .map(|event| format!("{} {}", event.state.id, event.state.level.name()))
             .collect()
+    }
+
+    /// The next evaluation of the only rule.
+    fn evaluate_to(&mut self, alerts: Vec<ResultAlert>, assessment: Assessment) -> Vec<String> {
+        let call = self.next_call();
+        let (key, _) = self.task.rule_group().unwrap().iter().next().unwrap();
+        let remarks = Remarks::Version6(Box::new(assessment));
+        self.apply(&call, vec![RuleResult { key, duration: 0, alerts: Ok(alerts), remarks }])
     }
 
     /// Evaluates the only rule once for each result. Returns a letter for each: `F` if it has fired, `R` if it has resolved.
@@ -154,6 +164,11 @@ impl Ruler {
     }
 }
 
+fn alert(labels: TagSet) -> ResultAlert {
+    let annotations = TagSet::new([("summary", "about it")]);
+    ResultAlert { tags: labels.clone(), labels, annotations, value: f64::NAN, level: Level::Warning }
+}
+
 fn rule(name: &str, pending: &str) -> Value {
     json!({"alert": name, "expr": "up", "for": pending})
 }
@@ -164,27 +179,119 @@ fn alerts_follow_the_results_and_not_the_failures() {
         ("0s", "0s", ".aa..a.", ".F.R.FR"),
         ("2m", "0s", "aa.aaaa.", ".....F.R"),
         ("0s", "2m", "a.a....a", "F....R.F"),
-        // The first results after an outage are ignored. The time of a long one does not count.
-        ("0s", "0s", "a!.a.", "F...R"),
-        ("0s", "0s", "a!!!a!..", "F......R"),
-        ("3m", "0s", "a!!aaa", ".....F"),
-        ("0s", "0s", "a!!!!!!..a.", "F.........R"),
-        ("0s", "0s", ".!!!!!!aa..", "..........."),
-        ("0s", "0s", "!!!!!!aa..", ".........."),
-        ("2m", "0s", "a!!!!!!aaaaa", "...........F"),
-        // With an unwritten input, alerts fire and pending periods end. Recoveries wait until the input has caught up.
-        ("2m", "0s", "AAA", "..F"),
-        ("2m", "0s", "AA?AAA", ".....F"),
-        ("0s", "0s", "a?..", "F..R"),
-        ("0s", "0s", "a?.a.", "F...R"),
-        ("0s", "0s", "a??????..", "F.......R"),
-        ("0s", "0s", "a???.?..", "F......R"),
-        ("0s", "2m", "a.????a", "F......"),
+        ("0s", "0s", "!a!!a!.", ".F....R"),
+        // A held alert stays as it is.
+        ("0s", "0s", "a???a?.", "F.....R"),
+        ("0s", "0s", "a555a5.", "F.....R"),
+        ("0s", "2m", "a???...", "F.....R"),
+        ("2m", "0s", "aa???a", ".....F"),
     ] {
         let mut ruler =
             Ruler::new(json!([{"alert": "A", "expr": "up", "for": pending, "keep_firing_for": keep_firing}]));
         assert_eq!(ruler.story(results), expected, "for {pending}, keep_firing_for {keep_firing}: {results}");
     }
+}
+
+#[test]
+fn a_hold_covers_only_its_own_alert() {
+    let mut ruler = Ruler::new(json!([rule("A", "0s")]));
+    ruler.evaluate(&["ab"]);
+    assert_eq!(ruler.evaluate(&["?c"]), ["A:host=b OK", "A:host=c WARNING"]);
+
+    ruler.restart();
+    assert!(ruler.is_live("A", "A:host=a"));
+    assert_eq!(ruler.evaluate(&["c"]), ["A:host=a OK"]);
+}
+
+#[test]
+fn a_pending_period_has_the_start_that_the_evaluation_finds() {
+    // The longer gap would restart the period of an ordinary alert node.
+    for (gap, minutes_counted, expected) in [("!!!", 1, "..F"), ("!!!!!!!!", 3, "F..")] {
+        let mut ruler = Ruler::new(json!([rule("A", "4m")]));
+        ruler.story(&format!("aa{gap}"));
+
+        let tags = TagSet::new([("alertname", "A"), ("host", "a")]);
+        let start = ruler.shard.due() - minutes_counted * MINUTE;
+        let assessment =
+            Assessment { pending_since: [(tags.clone(), start)].into(), ..Assessment::default() };
+        assert!(ruler.evaluate_to(vec![alert(tags)], assessment).is_empty());
+        assert_eq!(ruler.story("aaa"), expected, "{gap}");
+    }
+}
+
+#[test]
+fn a_call_from_a_checkpoint_gets_the_status_again() {
+    let mut ruler = Ruler::new(json!([rule("A", "0s")]));
+    ruler.evaluate(&["a"]);
+    let mut call: Call = postcard::from_bytes(&postcard::to_vec(&ruler.next_call()).unwrap()).unwrap();
+
+    ruler.restart();
+    ruler.shard.complete_call(&mut call);
+    let Request::Rules(RulesRequest::Evaluate { previous, .. }) = call.request else { panic!("{call:?}") };
+    assert_eq!(previous.rules.values().map(|rule| rule.alerts.len()).sum::<usize>(), 1);
+}
+
+#[test]
+fn no_label_is_special() {
+    const WORDS: [&str; 22] = [
+        "level",
+        "rule",
+        "value",
+        "pending_since",
+        "time",
+        "id",
+        "name",
+        "message",
+        "duration",
+        "host",
+        "annotation:summary",
+        "OK",
+        "CRITICAL",
+        "nil",
+        "a,b=c",
+        "a",
+        "b=c",
+        "\\",
+        "\"'",
+        "{{ .ID }}",
+        "größe \n",
+        "#2",
+    ];
+    for seed in 0..200 {
+        let chance = Chance::new(seed);
+        let word = || WORDS[chance.below(WORDS.len() as u64) as usize];
+        let labels =
+            || TagSet::new((0..chance.below(4)).map(|_| (word(), word())).chain([("alertname", "A")]));
+        let series: BTreeSet<TagSet> = (0..5).map(|_| labels()).collect();
+
+        let mut ruler = Ruler::new(json!([rule("A", "1m")]));
+        let mut evaluate = |series: &BTreeSet<TagSet>| {
+            let events =
+                ruler.evaluate_to(series.iter().cloned().map(alert).collect(), Assessment::default());
+            assert!(ruler.status().rules.values().all(|rule| rule.failure.is_none()), "{series:?}");
+            events.into_iter().collect::<BTreeSet<String>>()
+        };
+
+        assert!(evaluate(&series).is_empty(), "{series:?}");
+        let pages = evaluate(&series);
+        assert_eq!(pages.len(), series.len(), "{series:?}");
+        let recoveries =
+            pages.iter().map(|page| format!("{} OK", page.strip_suffix(" WARNING").unwrap())).collect();
+        assert_eq!(evaluate(&[].into()), recoveries, "{series:?}");
+    }
+}
+
+#[test]
+fn a_series_that_raises_no_alert_fails_its_rule() {
+    let mut ruler = Ruler::new(json!([rule("A", "0s")]));
+    let unraised = ResultAlert { level: Level::Ok, ..alert(TagSet::new([("alertname", "A")])) };
+    for _ in 0..2 {
+        ruler.evaluate_to(vec![unraised.clone()], Assessment::default());
+    }
+
+    let rule = ruler.status().rules.values().next().unwrap();
+    let failure = rule.failure.as_ref().unwrap();
+    assert!(failure.fault.why.contains("was not raised") && failure.since < rule.evaluated_at, "{failure:?}");
 }
 
 #[test]

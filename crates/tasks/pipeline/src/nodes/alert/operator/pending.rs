@@ -6,9 +6,10 @@ use crate::nodes::alert::delays::{Clocks, Delays};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::alert::timeline::Arrival;
+use crate::nodes::rule_group::PENDING_FIELD;
 use crate::reasons::NodeError;
 use crate::state::States;
-use model::{Level, Name, Row, TagSet, Time};
+use model::{Level, Name, Row, Rows, TagSet, Time, Value};
 
 impl Operator {
     /// Adds a point or batch to the timeline of its group, and restarts a pending period after a gap. Returns false if it is
@@ -40,9 +41,24 @@ impl Operator {
             {
                 gaps.add_gap(group, clocks, previous..time, self.delays.pending);
             }
-            memory.restart_clocks();
+            memory.restart_clocks(Time::MAX);
         }
         arrival != Arrival::Late
+    }
+
+    /// Moves the start of a pending period to the time that the evaluation of a Prometheus rule has found for it.
+    pub(super) fn correct_pending_period(
+        &self,
+        states: &mut States<Memory>,
+        group: u32,
+        rows: &Rows,
+        row: usize,
+    ) {
+        if self.is_scheduled
+            && let Some(Value::Int(since)) = rows.value(PENDING_FIELD, row)
+        {
+            states.get(group).restart_clocks(since);
+        }
     }
 
     /// Counts the points or batches that were not accepted. They do not affect the node's health.

@@ -1,5 +1,6 @@
 //! What a rule group knows of its rules and their alerts. It is the state of the source, and the API shows it.
 
+use super::assessment::{Assessment, Hold, Remarks};
 use super::evaluation::{Fault, ResultAlert};
 use model::{TagSet, Time};
 use prometheus_rules::RuleKey;
@@ -23,10 +24,10 @@ pub struct RuleStatus {
     pub duration: i64,
     pub failure: Option<Failure>,
     pub succeeded_at: Option<Time>,
-    /// After an outage, results are ignored until this time.
+    /// Only builds of version 5 use it.
     pub ignored_until: Option<Time>,
-    /// While it is set, results resolve no alert.
-    pub unwritten_input: Option<UnwrittenInput>,
+    /// About its last result.
+    pub remarks: Remarks<HoldOfAll>,
     /// By their tags.
     pub alerts: BTreeMap<TagSet, TrackedAlert>,
 }
@@ -39,12 +40,12 @@ pub struct Failure {
     pub since: Time,
 }
 
-/// A recorded metric that a rule reads, and whose series may be missing because they could not be written.
+/// The only hold that cluster version 5 can store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct UnwrittenInput {
-    pub metric: String,
-    /// The latest evaluation that has found it so.
-    pub latest: Time,
+pub struct HoldOfAll {
+    pub notice: String,
+    /// The first of the consecutive results that have held alerts.
+    pub since: Time,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -85,7 +86,10 @@ impl GroupStatus {
     pub fn without_alerts(&self) -> GroupStatus {
         let health = |rule: &RuleStatus| RuleStatus {
             failure: rule.failure.clone(),
-            unwritten_input: rule.unwritten_input.clone(),
+            remarks: match &rule.remarks {
+                Remarks::Version6(assessment) => Remarks::Version6(Box::new(assessment.without_alerts())),
+                other => other.clone(),
+            },
             alerts: BTreeMap::new(),
             ..*rule
         };
@@ -93,7 +97,36 @@ impl GroupStatus {
     }
 }
 
+impl TrackedAlert {
+    /// Its series has left the results, and it is neither pending nor firing any longer.
+    pub fn has_ended(&self) -> bool {
+        self.absent_since.is_some() && self.state == AlertState::Inactive
+    }
+}
+
 impl RuleStatus {
+    /// Records an evaluation, apart from its alerts.
+    pub fn note(&mut self, time: Time, duration: i64, fault: Option<Fault>, remarks: Remarks<String>) {
+        self.evaluated_at = time;
+        self.duration = duration;
+
+        match remarks {
+            Remarks::None if fault.is_some() => {}
+            Remarks::None => self.remarks = Remarks::None,
+            Remarks::Version5(notice) => {
+                let since = if let Remarks::Version5(earlier) = &self.remarks { earlier.since } else { time };
+                self.remarks = Remarks::Version5(HoldOfAll { notice, since });
+            }
+            Remarks::Version6(assessment) => self.remarks = Remarks::Version6(assessment),
+        }
+
+        let since = self.failure.as_ref().map_or(time, |failure| failure.since.min(time));
+        self.failure = fault.map(|fault| Failure { fault, since });
+        if self.failure.is_none() {
+            self.succeeded_at = Some(time);
+        }
+    }
+
     /// Those that are pending or firing.
     pub fn active_alerts(&self) -> impl Iterator<Item = &TrackedAlert> {
         self.alerts.values().filter(|alert| alert.state != AlertState::Inactive)
@@ -104,8 +137,30 @@ impl RuleStatus {
         self.alerts.values().map(|alert| alert.state).max().unwrap_or(AlertState::Inactive)
     }
 
-    /// Whether [`Self::alerts`] follows from its latest evaluation.
+    pub fn assessment(&self) -> Option<&Assessment> {
+        self.remarks.assessment()
+    }
+
+    /// What its last result has held, and why.
+    pub fn notice(&self) -> Option<&str> {
+        match &self.remarks {
+            Remarks::None => None,
+            Remarks::Version5(hold) => Some(&hold.notice),
+            Remarks::Version6(assessment) => assessment.notice.as_deref(),
+        }
+    }
+
+    /// The hold of an alert that its last result has left as it was.
+    pub fn hold(&self, tags: &TagSet) -> Option<Hold> {
+        let Remarks::Version5(HoldOfAll { since, .. }) = self.remarks else {
+            return self.assessment()?.held.get(tags).copied();
+        };
+        Some(Hold { certain_at: since, waited: self.succeeded_at?.saturating_sub(since) })
+    }
+
+    /// Whether [`Self::alerts`] follows from its latest evaluation, without doubt.
     pub fn is_current(&self) -> bool {
-        self.failure.is_none() && self.ignored_until.is_none() && self.unwritten_input.is_none()
+        let doubt = self.assessment().and_then(|assessment| assessment.general_doubt(self.evaluated_at));
+        self.failure.is_none() && self.notice().is_none() && doubt.is_none()
     }
 }

@@ -1,8 +1,8 @@
 //! The results of a rule group, which return through the log of its shard.
 
-use model::{Level, TagSet, Time};
+use super::assessment::Remarks;
+use model::{Level, TagSet};
 use prometheus_rules::RuleKey;
-use prometheus_rules::results::NAME_LABEL;
 use serde::{Deserialize, Serialize};
 
 /// The results of some rules. A large or slow evaluation has several parts.
@@ -16,8 +16,8 @@ pub struct RuleResult {
     pub duration: i64,
     /// A recording rule has no alerts.
     pub alerts: Result<Vec<ResultAlert>, Fault>,
-    /// A recorded metric that the rule reads, and that could not be written.
-    pub unwritten_input: Option<String>,
+    /// A failure without remarks leaves those of the last result. Version 5 has the notice of a hold.
+    pub remarks: Remarks<String>,
 }
 
 /// A series for which the expression of an alerting rule holds.
@@ -57,11 +57,6 @@ impl Fault {
 }
 
 impl ResultAlert {
-    /// Its series of `ALERTS_FOR_STATE`, whose value is the start of its pending period in seconds.
-    pub fn start_series(&self, active_at: Time) -> (TagSet, f64) {
-        (self.labels.with(NAME_LABEL, "ALERTS_FOR_STATE"), (active_at / 1_000_000_000) as f64)
-    }
-
     /// About its size in a log entry.
     pub fn bytes(&self) -> usize {
         [&self.labels, &self.tags, &self.annotations].iter().map(|pairs| pairs.as_bytes().len()).sum()

@@ -1,0 +1,198 @@
+//! Evaluates an alerting rule. A series in the result counts, and an alert ends only on a result that could have contained it.
+
+use super::context::Context;
+use super::doubt::{self, Candidate, Change, DOUBT_MAX, Doubt};
+use super::expansion::{self, Expanded};
+use super::history::{Disagreement, History, PendingPeriod, Steps};
+use super::inputs;
+use model::{TagSet, Time};
+use pipeline::rule_state::assessment::{Assessment, WARNING_DOUBT_MAX};
+use pipeline::rule_state::evaluation::{Fault, ResultAlert};
+use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus};
+use prometheus_rules::Rule;
+use prometheus_rules::identity::{self, Identifier};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct AlertingRule<'a> {
+    pub context: &'a Context<'a>,
+    pub rule: &'a Rule,
+    /// `None` before its first evaluation.
+    pub previous: Option<&'a RuleStatus>,
+    /// With the results of the group's earlier recording rules.
+    pub group: &'a GroupStatus,
+}
+
+impl AlertingRule<'_> {
+    pub async fn evaluate(&self) -> Result<(Vec<ResultAlert>, Assessment), Fault> {
+        let (samples, mut assessment) = self.context.query(self.rule, self.previous).await?;
+        let mut expanded = expansion::expand(self.context, self.rule, &samples).await?;
+
+        let mut candidates = self.candidates(&expanded.alerts);
+        if !candidates.is_empty() {
+            self.apply_known_doubts(&mut candidates, &assessment, &expanded).await;
+            self.check_history(&mut candidates, &assessment, &expanded.alerts).await;
+        }
+
+        assessment.notice = doubt::notice(&candidates);
+        let held = candidates.into_iter().filter(|candidate| candidate.why.is_some());
+        assessment.held = held.map(|candidate| (candidate.tags, candidate.hold)).collect();
+        expanded.alerts.retain(|alert| !assessment.held.contains_key(&alert.tags));
+
+        assessment.pending_since = self.corrected_periods(&expanded.alerts).await;
+        Ok((expanded.alerts, assessment))
+    }
+
+    /// The changes that missing data could have caused.
+    fn candidates(&self, alerts: &[ResultAlert]) -> Vec<Candidate> {
+        let candidate = |change, alert: &ResultAlert| {
+            Candidate::new(change, (&alert.tags, &alert.labels), self.previous, self.context.slot)
+        };
+        let none = BTreeMap::new();
+        let tracked = self.previous.map_or(&none, |previous| &previous.alerts);
+
+        let present: BTreeSet<&TagSet> = alerts.iter().map(|alert| &alert.tags).collect();
+        let ending = tracked
+            .values()
+            .filter(|alert| alert.absent_since.is_none() && !present.contains(&alert.latest.tags));
+        let mut candidates: Vec<Candidate> =
+            ending.map(|alert| candidate(Change::End, &alert.latest)).collect();
+
+        let is_new = |alert: &&ResultAlert| tracked.get(&alert.tags).is_none_or(|known| known.has_ended());
+        let new: Vec<&ResultAlert> = alerts.iter().filter(is_new).collect();
+        if !new.is_empty() && promql::missing_data_can_add_series(&self.rule.expr) {
+            candidates.extend(new.into_iter().map(|alert| candidate(Change::Begin, alert)));
+        }
+        candidates
+    }
+
+    /// Applies the doubts that need no further query.
+    async fn apply_known_doubts(
+        &self,
+        candidates: &mut [Candidate],
+        assessment: &Assessment,
+        expanded: &Expanded,
+    ) {
+        let slot = self.context.slot;
+        let mut doubts = inputs::doubts(self.context, self.rule, self.group).await;
+        doubts.extend(assessment.catch_up.map(|catch_up| Doubt::general(catch_up.after.reason())));
+
+        // Whether a warning concerns a recovery shows in the history.
+        let warning = assessment.warning.as_ref().filter(|warning| warning.age(slot.time) < DOUBT_MAX);
+        let of_new_alerts = warning.map(|warning| Doubt::general(warning.reason()));
+
+        let has_other_labels =
+            expanded.is_incomplete && identity::labels_make_queries(self.context.group(), self.rule);
+        let of_recoveries =
+            has_other_labels.then(|| Doubt::general("the store has not answered the query of a label"));
+
+        for candidate in candidates {
+            let own = if candidate.change == Change::Begin { &of_new_alerts } else { &of_recoveries };
+            for doubt in doubts.iter().chain(own) {
+                candidate.consider(doubt, slot);
+            }
+        }
+    }
+
+    /// Holds the changes that the store's own history contradicts.
+    async fn check_history(
+        &self,
+        candidates: &mut [Candidate],
+        assessment: &Assessment,
+        alerts: &[ResultAlert],
+    ) {
+        let slot = self.context.slot;
+        let Some(previous) = self.previous.filter(|previous| previous.succeeded_at.is_some()) else { return };
+        if previous.assessment().is_some_and(|earlier| earlier.question != assessment.question) {
+            return;
+        }
+
+        // An alert has ended for certain if its series is still there, and only a label such as its value has changed.
+        let identity = |labels: &TagSet| identity::of_alert(self.context.group(), self.rule, labels);
+        let present: BTreeSet<TagSet> = alerts.iter().map(|alert| identity(&alert.labels)).collect();
+        let is_open = |candidate: &&mut Candidate| {
+            let is_relabeled =
+                candidate.change == Change::End && present.contains(&identity(&candidate.labels));
+            candidate.why.is_none() && candidate.hold.certain_at < slot.time && !is_relabeled
+        };
+        let open: Vec<&mut Candidate> = candidates.iter_mut().filter(is_open).collect();
+        let Some(certain_at) = open.iter().map(|candidate| candidate.hold.certain_at).min() else { return };
+
+        let history = self.history(Steps::of_check(certain_at, slot.time, slot.interval)).await;
+        for candidate in open {
+            let disagreement =
+                history.as_ref().map(|history| history.check(candidate, &identity(&candidate.labels)));
+            let doubt = match (disagreement, &assessment.warning) {
+                (Ok(None), _) => continue,
+                (Err(fault), _) => {
+                    Doubt::general(format!("a query of earlier results has failed: {}", fault.why))
+                }
+                (Ok(Some(_)), Some(warning)) => {
+                    Doubt { limit: Some(WARNING_DOUBT_MAX), ..Doubt::general(warning.reason()) }
+                }
+                (Ok(Some(Disagreement::Forgotten)), None) => Doubt::general(
+                    "the store lacks the data of earlier results, as if it were empty or another replica",
+                ),
+                (Ok(Some(Disagreement::OtherReplica)), None) => {
+                    Doubt::general("two queries had different results, as if they reached different replicas")
+                }
+            };
+            candidate.consider(&doubt, slot);
+        }
+    }
+
+    async fn history(&self, steps: Steps) -> Result<History, Fault> {
+        let series = steps.ask(self.context.store, (&self.rule.expr, self.context.query_offset())).await?;
+        let identifier =
+            Identifier::new(self.context.group(), self.rule, expansion::template_context(self.context));
+        Ok(History::new(steps, series, |labels| identifier.of_series(labels)))
+    }
+
+    /// The starts of the pending periods that have missed results, by the tags of their alerts.
+    async fn corrected_periods(&self, alerts: &[ResultAlert]) -> BTreeMap<TagSet, Time> {
+        let slot = self.context.slot;
+        let periods: Vec<(&TagSet, PendingPeriod)> =
+            alerts.iter().filter_map(|alert| Some((&alert.tags, self.interrupted_period(alert)?))).collect();
+        let Some(seen_at) = periods.iter().map(|(_, period)| period.seen_at).min() else {
+            return BTreeMap::new();
+        };
+
+        // Slots further back than the whole period cannot change whether the alert fires.
+        let start = seen_at.max(slot.time.saturating_sub(self.rule.pending_period()));
+        let steps = Steps::new(start, slot.time, slot.interval);
+        let history = if seen_at < slot.time { self.history(steps).await.ok() } else { None };
+
+        let has_gap =
+            history.as_ref().is_some_and(|history| periods.iter().any(|(_, period)| history.has_gap(period)));
+        let inputs = if has_gap { self.history_of_inputs(steps).await } else { None };
+
+        let start_of = |period: &PendingPeriod| match &history {
+            Some(history) if period.seen_at < slot.time => history.start_of(period, inputs.as_ref()),
+            _ => period.paused_start(slot.time, slot.interval),
+        };
+        periods.iter().map(|(tags, period)| ((*tags).clone(), start_of(period))).collect()
+    }
+
+    /// `None` unless the alert is pending, and its last result was not that of the previous slot.
+    fn interrupted_period(&self, alert: &ResultAlert) -> Option<PendingPeriod> {
+        let previous = self.previous?;
+        let tracked =
+            previous.alerts.get(&alert.tags).filter(|tracked| tracked.state == AlertState::Pending)?;
+        let seen_at = previous.hold(&alert.tags).map(|hold| hold.certain_at).or(previous.succeeded_at)?;
+
+        let slot = self.context.slot;
+        let is_uninterrupted =
+            (0..slot.interval.saturating_mul(2)).contains(&slot.time.saturating_sub(seen_at));
+        let identity = || identity::of_alert(self.context.group(), self.rule, &alert.labels);
+        (!is_uninterrupted).then(|| PendingPeriod { identity: identity(), start: tracked.active_at, seen_at })
+    }
+
+    /// The steps at which the store had data for the rule's condition.
+    async fn history_of_inputs(&self, steps: Steps) -> Option<History> {
+        let compared = promql::comparison(&self.rule.expr).map(|comparison| comparison.value);
+        let input = compared.or_else(|| promql::selectors(&self.rule.expr).into_iter().next())?;
+
+        let series =
+            steps.ask(self.context.store, (&format!("count({input})"), self.context.query_offset())).await;
+        Some(History::new(steps, series.ok()?, |_| TagSet::empty()))
+    }
+}

@@ -1,0 +1,84 @@
+//! What the rules of one evaluation share.
+
+use super::Store;
+use super::doubt::{self, Slot};
+use super::store::RuleQuery;
+use crate::Effects;
+use model::{Name, Time};
+use pipeline::node::Call;
+use pipeline::rule_state::assessment::Assessment;
+use pipeline::rule_state::evaluation::Fault;
+use pipeline::rule_state::status::RuleStatus;
+use prometheus_rules::results::Sample;
+use prometheus_rules::{Group, Rule, Rules};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A longer text of the store is cut off.
+pub(super) const TEXT_BYTES_MAX: usize = 1 << 10;
+
+pub(super) struct Context<'a> {
+    pub effects: &'a Effects,
+    pub call: &'a Call,
+    pub rules: &'a Rules,
+    pub store: &'a Arc<Store>,
+    pub slot: Slot,
+    /// The metrics that the group records.
+    pub recorded: BTreeSet<&'a str>,
+}
+
+impl<'a> Context<'a> {
+    pub fn group(&self) -> &'a Group {
+        &self.rules.task.group
+    }
+
+    /// In nanoseconds.
+    pub fn query_offset(&self) -> i64 {
+        self.store.offset_of(self.group())
+    }
+
+    /// The time of the queries and of the written samples.
+    pub fn data_time(&self) -> Time {
+        self.slot.time.saturating_sub(self.query_offset())
+    }
+
+    /// False in shadow mode and during a trial.
+    pub fn writes(&self) -> bool {
+        !self.rules.task.shadow && !self.effects.home.gate.is_closed()
+    }
+
+    /// The running groups that write to the same store, with the IDs of their tasks.
+    pub fn groups_of_store(&self) -> Vec<(Name, Arc<Rules>)> {
+        let is_same_store =
+            |name: &str| self.effects.stores.find(name).is_ok_and(|other| Arc::ptr_eq(other, self.store));
+        let tasks = (self.effects.home.running_tasks)();
+        let groups = tasks.iter().filter_map(|task| Some((task.id.clone(), task.rule_group()?.clone())));
+        groups.filter(|(_, rules)| !rules.task.shadow && is_same_store(&rules.task.store)).collect()
+    }
+
+    /// The series of a rule's expression, and what is in doubt about all of them.
+    pub async fn query(
+        &self,
+        rule: &Rule,
+        previous: Option<&RuleStatus>,
+    ) -> Result<(Vec<Sample>, Assessment), Fault> {
+        let query = RuleQuery {
+            expr: &rule.expr,
+            time: self.data_time(),
+            accepts_partial: self.group().accepts_partial_results(),
+            reads_writes: !self.recorded.is_empty()
+                && promql::words(&rule.expr).any(|word| self.recorded.contains(word)),
+        };
+        let answer = self.store.evaluate(&query).await?;
+
+        let warning = answer.warning.map(|text| alert_types::clip(&text, TEXT_BYTES_MAX).to_owned());
+        let assessment = doubt::assess(&rule.expr, previous, warning, self.slot);
+        Ok((answer.samples, Assessment { question: self.question(rule), ..assessment }))
+    }
+
+    fn question(&self, rule: &Rule) -> u64 {
+        let store =
+            xxhash_rust::xxh3::xxh3_64_with_seed(self.store.name.as_bytes(), self.query_offset() as u64);
+        xxhash_rust::xxh3::xxh3_64_with_seed(rule.expr.as_bytes(), store)
+    }
+}
