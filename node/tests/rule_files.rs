@@ -1,7 +1,10 @@
 //! Prometheus rule files in real servers. The store is a fake whose results the tests set, or a real Prometheus.
 
+mod doubt;
 mod fake_store;
 mod prometheus;
+mod requests;
+mod seeded;
 mod trial;
 
 use crate::moving::kapacitorctl;
@@ -101,10 +104,15 @@ impl Setup {
         serde_json::from_str(&self.server.request("GET", path, "").body).unwrap()
     }
 
-    fn await_unwritten_input(&self, rule: &str) {
-        until(&format!("the unwritten input of {rule}"), || {
-            self.site.kapacitor(&["why", rule]).contains("reads host:load, which could not be written")
-        });
+    /// Waits until `why` and `rules list` say that a rule's recoveries are held for an unwritten input.
+    fn await_held_recoveries(&self, rule: &str) {
+        for arguments in [["why", rule], ["rules", "list"]] {
+            until(&format!("{arguments:?} to show the hold"), || {
+                let text = self.site.kapacitor(&arguments);
+                let is_held = text.contains("is held") || text.contains("are held");
+                (is_held && text.contains("could not be written")).then_some(()).ok_or(text)
+            });
+        }
     }
 
     fn fire_db1(&self) {
@@ -223,7 +231,6 @@ fn recorded_series_are_written_and_end_with_a_stale_marker() {
     let recording =
         "      - {record: 'host:load', expr: load}\n      - {alert: Busy, expr: 'host:load > 1'}\n";
     setup.store.set("load", &[("db1", 2.0), ("db2", 0.5)]);
-    setup.store.set("host:load > 1", &[("db1", 2.0)]);
     setup.apply(&format!("{HOSTS}{recording}"), &[]);
     setup.store.expect_written("host:load{host=db2}", "0.5");
     setup.store.expect_written("ALERTS{alertname=Busy,alertstate=firing,host=db1}", "1");
@@ -231,15 +238,7 @@ fn recorded_series_are_written_and_end_with_a_stale_marker() {
     setup.store.set("load", &[("db1", 2.0)]);
     setup.store.expect_written("host:load{host=db2}", "stale");
 
-    // The alert's input expires while the store refuses writes.
-    setup.store.fail_writes(Some(500));
-    setup.await_unwritten_input("Busy");
-    setup.store.set("host:load > 1", &[]);
-    setup.store.await_evaluations("load", 3);
-    assert_eq!(setup.pager.stories()["Busy db1"], "F");
-
-    setup.store.set("host:load > 1", &[("db1", 2.0)]);
-    setup.store.fail_writes(None);
+    setup.pager.expect("Busy db1", "F");
     setup.site.kapacitor(&["rules", "delete", "node"]);
     setup.store.expect_written("host:load{host=db1}", "stale");
     setup.store.expect_written("ALERTS{alertname=Busy,alertstate=firing,host=db1}", "stale");
@@ -247,58 +246,20 @@ fn recorded_series_are_written_and_end_with_a_stale_marker() {
 }
 
 #[test]
-fn a_failed_recording_rule_resolves_no_alert_that_reads_it() {
+fn a_series_with_the_labels_level_rule_and_value_pages() {
     let setup = Setup::start("", &[]);
-    let reader = "  - {name: reader, interval: 200ms, rules: [{alert: Busy, expr: 'host:load > 1'}]}\n";
-    let recording =
-        "      - {record: 'host:load', expr: load}\n      - {alert: Near, expr: 'host:load > 0'}\n";
-    setup.store.set("load", &[("db1", 2.0)]);
-    setup.store.set("host:load > 1", &[("db1", 2.0)]);
-    setup.apply(&format!("{HOSTS}{recording}{reader}"), &[]);
-    setup.pager.expect("Busy db1", "F");
+    let labels = [("host", "db1"), ("level", "error"), ("rule", "deny"), ("value", "high")];
+    setup.store.set_labeled("disk_used > 90", &[(&labels, 95.5)]);
+    setup.pager.expect("DiskFull db1", "F");
 
-    // Two series with equal labels cannot be recorded.
-    setup.store.set("load", &[("db1", 2.0), ("db1", 3.0)]);
-    setup.await_unwritten_input("Near");
+    let alert = &setup.pager.alerts()[0];
+    for (name, value) in labels {
+        assert_eq!(alert["labels"][name], value);
+    }
+    assert_eq!(alert["annotations"], json!({"summary": "db1 is at 95.5"}));
 
-    // The input of another group expires while the store refuses writes.
-    setup.store.fail_writes(Some(500));
-    setup.await_unwritten_input("Busy");
-    setup.store.set("host:load > 1", &[]);
-    setup.store.await_evaluations("load", 5);
-    assert_eq!(setup.pager.stories()["Busy db1"], "F");
-
-    // The last sample before the outage is no evidence.
-    setup.store.set("host:load > 1", &[("db2", 2.0)]);
-    setup.store.await_evaluations("load", 5);
-    assert!(!setup.pager.stories().contains_key("Busy db2"));
-
-    // Another program still records the series.
-    setup.store.set("count(last_over_time(host:load[400ms]))", &[("", 1.0)]);
-    setup.pager.expect("Busy db2", "F");
-    assert_eq!(setup.pager.stories()["Busy db1"], "F");
-    assert!(setup.site.kapacitor(&["why", "Busy"]).contains("so its alerts do not resolve yet"));
-
-    setup.store.fail_writes(None);
-    setup.pager.expect("Busy db1", "FR");
-}
-
-#[test]
-fn a_series_that_cannot_be_written_is_not_reported_as_absent() {
-    let setup = Setup::start("", &[]);
-    let recording = "      - {record: 'host:load', expr: load}\n";
-    let reader = "  - {name: reader, interval: 200ms, rules: [{alert: Gone, expr: 'absent(host:load)'}]}\n";
-    setup.store.set("load", &[("db1", 2.0)]);
-    setup.store.fail_writes(Some(500));
-    setup.apply(&format!("{HOSTS}{recording}{reader}"), &[]);
-    setup.store.await_evaluations("load", 1);
-
-    setup.store.set("absent(host:load)", &[("db1", 1.0)]);
-    setup.store.await_evaluations("absent(host:load)", 5);
-    assert_eq!(setup.get("/api/v1/alerts")["data"]["alerts"], json!([]));
-
-    setup.store.fail_writes(None);
-    setup.pager.expect("Gone db1", "F");
+    setup.store.set("disk_used > 90", &[]);
+    setup.pager.expect("DiskFull db1", "FR");
 }
 
 #[test]
@@ -574,7 +535,7 @@ fn the_load_directory_has_rules_only_with_a_store() {
 #[test]
 fn why_and_the_console_ask_the_store() {
     let setup = Setup::start("", &[]);
-    setup.store.set("disk_used", &[("db1", 95.5), ("<b>db2", 71.0)]);
+    setup.store.set_history("disk_used", &[("db1", 95.5), ("<b>db2", 71.0)]);
     setup.fire_db1();
     setup.pager.expect("DiskFull db1", "F");
 

@@ -1,51 +1,65 @@
-//! A store that responds to each expression with the series that a test has set, and keeps what is written to it.
+//! A store whose series and faults a test sets. It responds to each query as of the query's time, and serves what is
+//! written to it.
+
+mod data;
+mod query;
+mod remote_write;
 
 use crate::support::until;
-use prost::Message;
+pub use data::Millis;
+use data::{Data, Labels, Visible};
+use query::{Query, error};
+use remote_write::WrittenSample;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
+use test_support::chance::Chance;
 use test_support::http::{Request, Response, Server};
 
-const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
-
-/// The messages of the remote write specification.
-#[derive(Message)]
-struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    timeseries: Vec<TimeSeries>,
+#[derive(Clone, Copy, Debug)]
+pub enum QueryFault {
+    /// All queries fail with this status.
+    Error(u16),
+    /// The queries of one expression fail with this status.
+    ErrorOf(&'static str, u16),
+    /// The queries of one expression get no response.
+    Hanging(&'static str),
+    /// Every second query of each expression fails.
+    EverySecondQuery,
+    /// All instant queries for every second time fail, so that a retry does not help.
+    EverySecondEvaluation,
+    /// Results are complete, but have a warning.
+    Warning,
+    /// Results lack the series of this host, and have a warning.
+    Partial(&'static str),
+    /// Thanos has no stores: queries with `partial_response=false` fail, and the others see no series.
+    NoStores,
+    /// A balancer sends a random one of so many queries to a replica without data.
+    EmptyReplica { one_in: u64 },
 }
 
-#[derive(Message)]
-struct TimeSeries {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<Label>,
-    #[prost(message, repeated, tag = "2")]
-    samples: Vec<Sample>,
-}
-
-#[derive(Message)]
-struct Label {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    value: String,
-}
-
-#[derive(Message)]
-struct Sample {
-    #[prost(double, tag = "1")]
-    value: f64,
+#[derive(Clone, Copy, Debug)]
+pub enum WriteFault {
+    /// All writes fail with this status.
+    Error(u16),
+    /// The first attempt of each write fails with this status.
+    FirstAttempt(u16),
+    /// A request with a series that matches this selector gets 400, and none of its samples is stored.
+    Refusing(&'static str),
 }
 
 #[derive(Default)]
 struct State {
-    /// Hosts and values, by expression.
-    results: BTreeMap<String, Vec<(String, f64)>>,
+    data: Data,
+    query_fault: Option<QueryFault>,
+    write_fault: Option<WriteFault>,
+    /// The times of the instant queries, by expression, including those that failed.
+    slots: BTreeMap<String, BTreeSet<Millis>>,
+    /// The number of queries of any kind, by expression.
     queries: BTreeMap<String, usize>,
-    query_failure: Option<u16>,
-    write_failure: Option<u16>,
-    /// The last value of each series.
+    /// The bodies that [`WriteFault::FirstAttempt`] has failed.
+    attempted: BTreeSet<Vec<u8>>,
+    /// The last written value of each series.
     written: BTreeMap<String, String>,
     /// As a Prometheus with rules of its own.
     rules: Vec<Value>,
@@ -59,15 +73,27 @@ pub struct FakeStore {
     state: Arc<Mutex<State>>,
 }
 
+/// The time on the clock that the store shares with the server.
+pub fn now() -> Millis {
+    jiff::Timestamp::now().as_millisecond()
+}
+
+/// The first time that no query has asked for, so that a change from then on contradicts no response.
+fn next_time() -> Millis {
+    now() + 1
+}
+
 fn success(data: Value) -> Response {
     Response::new(200, &[], json!({"status": "success", "data": data}).to_string())
 }
 
 impl State {
-    fn respond(&mut self, request: &Request) -> Response {
+    fn respond(&mut self, request: &Request, balancer: &Chance) -> Response {
         match request.target().split('?').next().unwrap() {
-            "/api/v1/query" => self.query(request, "vector"),
-            "/api/v1/query_range" => self.query(request, "matrix"),
+            "/api/v1/query" | "/api/v1/query_range" => match Query::parse(request) {
+                Some(query) => self.query(&query, balancer),
+                None => error(400, "invalid parameters"),
+            },
             "/api/v1/write" => self.write(request),
             "/api/v1/rules" if std::mem::take(&mut self.is_starting) => Response::status(503),
             "/api/v1/rules" => success(json!({"groups": [{"interval": 1, "rules": self.rules}]})),
@@ -76,49 +102,83 @@ impl State {
         }
     }
 
-    fn query(&mut self, request: &Request, kind: &str) -> Response {
-        let form = request.text().split('&').find_map(|pair| pair.strip_prefix("query=")).unwrap();
-        let expr = gofmt::url::unescape(form, true).unwrap().into_owned();
-        *self.queries.entry(expr.clone()).or_default() += 1;
-        if let Some(status) = self.query_failure {
-            return Response::new(status, &[], json!({"status": "error", "error": "it fails"}).to_string());
-        }
+    fn query(&mut self, query: &Query, balancer: &Chance) -> Response {
+        let queries = self.queries.entry(query.expr.clone()).or_default();
+        *queries += 1;
+        let is_second_query = queries.is_multiple_of(2);
 
-        let now = jiff::Timestamp::now().as_second();
-        let series = |(host, value): &(String, f64)| {
-            let [earlier, latest] = [now - 15, now].map(|time| json!([time, value.to_string()]));
-            match kind {
-                "vector" => json!({"metric": {"host": host}, "value": latest}),
-                _ => json!({"metric": {"host": host}, "values": [earlier, latest]}),
-            }
+        let slots = self.slots.entry(query.expr.clone()).or_default();
+        if query.is_instant {
+            slots.insert(query.times[0]);
+        }
+        let is_second_evaluation = query.is_instant && slots.len().is_multiple_of(2);
+
+        let result = |visible, warning| {
+            query.respond(&self.data.evaluate(&query.expr, &query.times, visible), warning)
         };
-        let result: Vec<Value> = self.results.get(&expr).into_iter().flatten().map(series).collect();
-        success(json!({"resultType": kind, "result": result}))
+        let Some(fault) = self.query_fault else { return result(Visible::All, None) };
+        match fault {
+            QueryFault::Error(status) => error(status, "it fails"),
+            QueryFault::ErrorOf(expr, status) if expr == query.expr => error(status, "it fails"),
+            QueryFault::Hanging(expr) if expr == query.expr => Response::never(),
+            QueryFault::EverySecondQuery if is_second_query => error(503, "it fails"),
+            QueryFault::EverySecondEvaluation if is_second_evaluation => error(503, "it fails"),
+            QueryFault::Warning => result(Visible::All, Some("remote_read: connection refused")),
+            QueryFault::Partial(host) => {
+                result(Visible::AllButHost(host), Some("store-1: connection refused"))
+            }
+            QueryFault::NoStores if query.is_strict => error(422, "No StoreAPIs available"),
+            QueryFault::NoStores => result(Visible::Nothing, None),
+            QueryFault::EmptyReplica { one_in } if balancer.one_in(one_in) => result(Visible::Nothing, None),
+            _ => result(Visible::All, None),
+        }
     }
 
     fn write(&mut self, request: &Request) -> Response {
-        if let Some(status) = self.write_failure {
-            return Response::status(status);
+        let samples = remote_write::decode(&request.body);
+        let contains = |selector| samples.iter().any(|sample| data::matches(selector, &sample.labels));
+        match self.write_fault {
+            Some(WriteFault::Error(status)) => return Response::status(status),
+            Some(WriteFault::FirstAttempt(status)) if self.attempted.insert(request.body.clone()) => {
+                return Response::status(status);
+            }
+            Some(WriteFault::Refusing(selector)) if contains(selector) => {
+                return Response::new(400, &[], "out of order sample\n");
+            }
+            _ => {}
         }
 
-        let body = snap::raw::Decoder::new().decompress_vec(&request.body).unwrap();
-        for TimeSeries { labels, samples } in WriteRequest::decode(&body[..]).unwrap().timeseries {
-            assert!(labels.is_sorted_by_key(|label| &label.name));
-            let others: Vec<String> =
-                labels[1..].iter().map(|label| format!("{}={}", label.name, label.value)).collect();
-            let value = samples[0].value;
-            let value = if value.to_bits() == STALE_BITS { "stale".to_owned() } else { value.to_string() };
-            self.written.insert(format!("{}{{{}}}", labels[0].value, others.join(",")), value);
+        for WrittenSample { labels, time, value } in samples {
+            let shown = value.map_or_else(|| "stale".to_owned(), |value| value.to_string());
+            self.written.insert(series_name(&labels), shown);
+            self.data.recorded.entry(labels).or_default().insert(time, value);
         }
         Response::status(204)
     }
+}
+
+/// Such as `host:load{dc=eu,host=db1}`.
+fn series_name(labels: &Labels) -> String {
+    let others = labels.iter().filter(|(name, _)| *name != "__name__");
+    let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
+    format!("{}{{{}}}", labels["__name__"], others.join(","))
+}
+
+fn of_hosts(series: &[(&str, f64)]) -> Vec<(Labels, f64)> {
+    series.iter().map(|(host, value)| (to_labels(&[("host", host)]), *value)).collect()
+}
+
+fn to_labels(pairs: &[(&str, &str)]) -> Labels {
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
 impl FakeStore {
     pub fn start() -> FakeStore {
         let state: Arc<Mutex<State>> = Arc::default();
         let shared = state.clone();
-        FakeStore { server: Server::start(move |request| shared.lock().unwrap().respond(request)), state }
+        let balancer = Chance::new(0);
+        let server = Server::start(move |request| shared.lock().unwrap().respond(request, &balancer));
+        FakeStore { server, state }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -138,9 +198,53 @@ impl FakeStore {
         )
     }
 
-    pub fn set(&self, expr: &str, series: &[(&str, f64)]) {
-        let series = series.iter().map(|(host, value)| ((*host).to_owned(), *value)).collect();
-        self.state().results.insert(expr.to_owned(), series);
+    /// Sets the hosts and values of an expression's result from the present on, and returns that time. Queries for
+    /// earlier times get the earlier results.
+    pub fn set(&self, expr: &str, series: &[(&str, f64)]) -> Millis {
+        let mut state = self.state();
+        let time = next_time();
+        state.data.define(expr, time, of_hosts(series));
+        time
+    }
+
+    /// Like [`Self::set`], for series with any labels.
+    pub fn set_labeled(&self, expr: &str, series: &[(&[(&str, &str)], f64)]) {
+        let series = series.iter().map(|(labels, value)| (to_labels(labels), *value)).collect();
+        self.state().data.define(expr, next_time(), series);
+    }
+
+    /// Sets the result of an expression for all times before the first [`Self::set`].
+    pub fn set_history(&self, expr: &str, series: &[(&str, f64)]) {
+        self.state().data.define(expr, Millis::MIN, of_hosts(series));
+    }
+
+    /// Ends the recorded series that match a selector until they are written again, as five minutes without samples do.
+    pub fn expire(&self, selector: &str) {
+        self.state().data.expire(selector, next_time());
+    }
+
+    /// No series has a value from the present until [`Self::resume_scrapes`]. Returns the present.
+    pub fn pause_scrapes(&self) -> Millis {
+        let mut state = self.state();
+        let time = next_time();
+        state.data.blanks.push(time..Millis::MAX);
+        time
+    }
+
+    /// Like [`Self::pause_scrapes`], but the store also loses all its past.
+    pub fn wipe(&self) -> Millis {
+        let mut state = self.state();
+        state.data.recorded.clear();
+        state.data.blanks.push(Millis::MIN..Millis::MAX);
+        next_time()
+    }
+
+    /// Returns the time from which series have values again.
+    pub fn resume_scrapes(&self) -> Millis {
+        let mut state = self.state();
+        let time = next_time();
+        state.data.blanks.last_mut().expect("a pause or a wipe").end = time;
+        time
     }
 
     pub fn set_firing(&self, rule: &str, hosts: &[&str]) {
@@ -157,12 +261,20 @@ impl FakeStore {
         self.state().is_starting = true;
     }
 
+    pub fn set_query_fault(&self, fault: Option<QueryFault>) {
+        self.state().query_fault = fault;
+    }
+
+    pub fn set_write_fault(&self, fault: Option<WriteFault>) {
+        self.state().write_fault = fault;
+    }
+
     pub fn fail_queries(&self, status: Option<u16>) {
-        self.state().query_failure = status;
+        self.set_query_fault(status.map(QueryFault::Error));
     }
 
     pub fn fail_writes(&self, status: Option<u16>) {
-        self.state().write_failure = status;
+        self.set_write_fault(status.map(WriteFault::Error));
     }
 
     pub fn has_writes(&self) -> bool {
@@ -180,10 +292,16 @@ impl FakeStore {
         });
     }
 
-    /// Waits until an expression has been queried so many more times.
+    /// Waits until an expression has been queried for `count` slots after `time`, and returns the last of them. A group
+    /// has one evaluation at a time, so the evaluations of the others are complete.
+    pub fn await_slots_after(&self, expr: &str, time: Millis, count: usize) -> Millis {
+        until(&format!("{count} evaluations of {expr}"), || {
+            self.state().slots.get(expr)?.range(time + 1..).nth(count - 1).copied()
+        })
+    }
+
+    /// [`Self::await_slots_after`] the present.
     pub fn await_evaluations(&self, expr: &str, count: usize) {
-        let queried = || self.state().queries.get(expr).copied().unwrap_or_default();
-        let before = queried();
-        until("further evaluations", || queried() >= before + count);
+        self.await_slots_after(expr, now(), count);
     }
 }

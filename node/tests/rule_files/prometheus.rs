@@ -1,11 +1,12 @@
 //! Three members evaluate rules in a real Prometheus, while they are killed and lose quorum.
 
+mod replicas;
+mod servers;
+
 use super::Pager;
-use crate::support::{ChildGuard, Server, Site, free_port, start, until};
+use crate::support::{Server, Site, until};
 use serde_json::Value;
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
-use test_support::http::{self, Response};
+use servers::{Exporter, Prometheus};
 
 /// The alerts depend on a recording rule, and so on writes.
 const RULES: &str = "
@@ -17,51 +18,6 @@ groups:
       - {alert: Broken, expr: 'host:broken > 0', for: 3s}
       - {alert: Patient, expr: 'host:broken{host=\"steady\"} > 0', for: 1h}
 ";
-
-/// A Prometheus that scrapes the metric `broken` of the hosts that the test sets.
-struct Fleet {
-    broken: Arc<Mutex<BTreeSet<String>>>,
-    port: u16,
-    _exporter: http::Server,
-    _prometheus: ChildGuard,
-    _site: Site,
-}
-
-impl Fleet {
-    fn start() -> Option<Fleet> {
-        let broken: Arc<Mutex<BTreeSet<String>>> = Arc::default();
-        let shared = broken.clone();
-        let exporter = http::Server::start(move |_| {
-            let lines: String =
-                shared.lock().unwrap().iter().map(|host| format!("broken{{host=\"{host}\"}} 1\n")).collect();
-            Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], lines)
-        });
-
-        // A scrape that timed out on a busy machine would end the series.
-        let site = Site::new();
-        let port = free_port();
-        let job = format!(
-            "{{job_name: fleet, scrape_interval: 2s, static_configs: [{{targets: ['{}']}}]}}",
-            exporter.address()
-        );
-        let arguments = [
-            format!("--config.file={}", site.save("prometheus.yml", &format!("scrape_configs: [{job}]"))),
-            format!("--storage.tsdb.path={}", site.path("tsdb").display()),
-            format!("--web.listen-address=127.0.0.1:{port}"),
-            "--web.enable-remote-write-receiver".to_owned(),
-        ];
-        let prometheus = start("prometheus", "prometheus", &arguments)?;
-        Some(Fleet { broken, port, _exporter: exporter, _prometheus: prometheus, _site: site })
-    }
-
-    fn break_host(&self, host: &str) {
-        self.broken.lock().unwrap().insert(host.to_owned());
-    }
-
-    fn repair(&self, host: &str) {
-        self.broken.lock().unwrap().remove(host);
-    }
-}
 
 /// Waits until a member shows an alert, and returns the start of its pending period.
 fn active_at(server: &Server, rule: &str, host: &str) -> String {
@@ -96,8 +52,9 @@ fn expect(pager: &Pager, host: &str, last: char) {
 
 #[test]
 fn faults_of_the_members_change_no_alert() {
-    let Some(fleet) = Fleet::start() else { return };
-    let url = format!("http://127.0.0.1:{}", fleet.port);
+    let fleet = Exporter::start();
+    let Some(prometheus) = Prometheus::start(&fleet, "only") else { return };
+    let url = prometheus.url();
     let store = format!(
         "[[influxdb]]\nenabled = false\n[[prometheus]]\nurl = '{url}'\nremote-write-url = '{url}/api/v1/write'\n"
     );
@@ -161,7 +118,7 @@ fn faults_of_the_members_change_no_alert() {
     // A later alert gives the rejoin the time for a false recovery.
     fleet.break_host("rejoined");
     expect(&pager, "rejoined", 'F');
-    let hosts = std::mem::take(&mut *fleet.broken.lock().unwrap());
+    let hosts = fleet.repair_all();
     assert_eq!(
         pager.stories().values().filter(|story| story.contains('R')).count(),
         1,

@@ -193,17 +193,7 @@ impl Server {
 
     /// `None` when there is no response.
     pub fn try_request(&self, method: &str, path: &str, body: &str) -> Option<Response> {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
-        stream.set_read_timeout(Some(LIMIT)).ok()?;
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
-            body.len()
-        );
-        stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body.as_bytes())).ok()?;
-
-        let mut bytes = Vec::new();
-        stream.read_to_end(&mut bytes).ok()?;
-        parse(&String::from_utf8_lossy(&bytes))
+        try_request(self.port, method, path, body)
     }
 
     /// Writes lines with times in seconds, which must be accepted.
@@ -282,6 +272,21 @@ pub fn start(program: &str, package: &str, arguments: &[String]) -> Option<Child
             None
         }
     }
+}
+
+/// Sends a request to a loopback port. Returns `None` when there is no response.
+pub fn try_request(port: u16, method: &str, path: &str, body: &str) -> Option<Response> {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
+    stream.set_read_timeout(Some(LIMIT)).ok()?;
+    let head = format!(
+        "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body.as_bytes())).ok()?;
+
+    let mut bytes = Vec::new();
+    stream.read_to_end(&mut bytes).ok()?;
+    parse(&String::from_utf8_lossy(&bytes))
 }
 
 fn parse(text: &str) -> Option<Response> {
