@@ -226,7 +226,7 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
 
 /// The handler of an integration with the secrets of `document`, which nobody has checked yet.
 fn build_rotated(
-    routes: &Routes,
+    routes: &Arc<Routes>,
     document: &Value,
     integration: &Integration,
     services: &Services,
@@ -243,7 +243,12 @@ fn build_rotated(
     }
 }
 
-fn connect(sender: Sender, routes: &Routes, integration: &Integration, services: &Services) -> BuildResult {
+fn connect(
+    sender: Sender,
+    routes: &Arc<Routes>,
+    integration: &Integration,
+    services: &Services,
+) -> BuildResult {
     let send_resolved = integration.send_resolved;
     let handler = (sender.connect)(services, IntegrationContext::new(services, routes, send_resolved))?;
     Ok(Arc::new(IntegrationClient { handler, kind: sender.kind, send_resolved }))
