@@ -1,8 +1,8 @@
-//! Matches the series of an expression with the alerts that they have caused at other times.
+//! Matches the series of an expression with the alerts or recorded series that they have caused at other times.
 //!
 //! An identity has the labels of an alert, without those whose templates can change while its series stays the same.
 
-use crate::results::{Sample, alert_labels};
+use crate::results::{Sample, alert_labels, overridden, recorded_labels};
 use crate::templates::{self, Context, Expander};
 use crate::{Group, Rule};
 use model::TagSet;
@@ -19,7 +19,12 @@ pub fn labels_make_queries(group: &Group, rule: &Rule) -> bool {
     group.labels_of(rule).values().any(|text| !templates::is_plain(text) && text.contains("query"))
 }
 
-pub fn of_alert(group: &Group, rule: &Rule, labels: &TagSet) -> TagSet {
+/// The identity of an alert or of a recorded series.
+pub fn of_output(group: &Group, rule: &Rule, labels: &TagSet) -> TagSet {
+    if !rule.is_alerting() {
+        return labels.clone();
+    }
+
     let template = |name: &str| rule.labels.get(name).or(group.labels.get(name));
     TagSet::new(labels.iter().filter(|(name, _)| !template(name).is_some_and(|text| is_volatile(text))))
 }
@@ -39,8 +44,12 @@ impl<'a> Identifier<'a> {
     }
 
     pub fn of_series(&self, labels: &TagSet) -> TagSet {
+        if !self.rule.is_alerting() {
+            return overridden(labels, &recorded_labels(self.group, self.rule));
+        }
+
         let sample = Sample { labels: labels.clone(), value: 0.0, is_histogram: false };
-        of_alert(self.group, self.rule, &alert_labels(self.rule, &self.labels, &sample, &self.context))
+        of_output(self.group, self.rule, &alert_labels(self.rule, &self.labels, &sample, &self.context))
     }
 }
 
@@ -63,6 +72,6 @@ mod tests {
 
         let identity = Identifier::new(&group, rule, Context::default()).of_series(&series);
         assert_eq!(selector(&identity), r#"{alertname="A", host="DB1", team="db"}"#);
-        assert_eq!(of_alert(&group, rule, &alert.labels), identity);
+        assert_eq!(of_output(&group, rule, &alert.labels), identity);
     }
 }

@@ -44,13 +44,19 @@ pub fn recorded(group: &Group, rule: &Rule, samples: Vec<Sample>) -> Result<Vec<
         return Err("its result has native histograms, which Farad cannot record".to_owned());
     }
 
-    let mut own = group.labels_of(rule);
-    own.insert(NAME_LABEL, &rule.record);
+    let own = recorded_labels(group, rule);
     let relabel = |sample: Sample| Sample { labels: overridden(&sample.labels, &own), ..sample };
     let series: Vec<Sample> = samples.into_iter().map(relabel).collect();
 
     check_distinct(series.iter().map(|sample| &sample.labels))?;
     Ok(series)
+}
+
+/// The labels that a recording rule gives to all its series.
+pub(crate) fn recorded_labels<'a>(group: &'a Group, rule: &'a Rule) -> BTreeMap<&'a str, &'a str> {
+    let mut own = group.labels_of(rule);
+    own.insert(NAME_LABEL, &rule.record);
+    own
 }
 
 /// The alerts of a rule. They are incomplete if [`Context::take_missing_queries`] returns any afterwards.
@@ -98,7 +104,7 @@ pub(crate) fn alert_labels(rule: &Rule, labels: &Expander<'_>, sample: &Sample, 
 }
 
 /// An empty value removes a label.
-fn overridden(labels: &TagSet, overrides: &BTreeMap<&str, impl AsRef<str>>) -> TagSet {
+pub(crate) fn overridden(labels: &TagSet, overrides: &BTreeMap<&str, impl AsRef<str>>) -> TagSet {
     let kept = labels.iter().filter(|(name, _)| !overrides.contains_key(name));
     let added = overrides.iter().map(|(name, value)| (*name, value.as_ref()));
     TagSet::new(kept.chain(added).filter(|(_, value)| !value.is_empty()))

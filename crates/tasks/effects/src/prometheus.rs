@@ -2,6 +2,7 @@
 
 mod alerting;
 mod client;
+mod confirmation;
 mod context;
 mod doubt;
 mod evaluation;

@@ -1,16 +1,17 @@
 //! Evaluates an alerting rule. A series in the result counts, and an alert ends only on a result that could have contained it.
 
+use super::confirmation;
 use super::context::Context;
 use super::doubt::{self, Candidate, Change, DOUBT_MAX, Doubt};
 use super::expansion::{self, Expanded};
-use super::history::{Disagreement, History, PendingPeriod, Steps};
+use super::history::{History, PendingPeriod, Steps};
 use super::inputs;
 use model::{TagSet, Time};
-use pipeline::rule_state::assessment::{Assessment, WARNING_DOUBT_MAX};
+use pipeline::rule_state::assessment::Assessment;
 use pipeline::rule_state::evaluation::{Fault, ResultAlert};
 use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus};
 use prometheus_rules::Rule;
-use prometheus_rules::identity::{self, Identifier};
+use prometheus_rules::identity;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct AlertingRule<'a> {
@@ -30,12 +31,11 @@ impl AlertingRule<'_> {
         let mut candidates = self.candidates(&expanded.alerts);
         if !candidates.is_empty() {
             self.apply_known_doubts(&mut candidates, &assessment, &expanded).await;
-            self.check_history(&mut candidates, &assessment, &expanded.alerts).await;
+            self.confirm(&mut candidates, &assessment, &expanded.alerts).await;
         }
 
         assessment.notice = doubt::notice(&candidates);
-        let held = candidates.into_iter().filter(|candidate| candidate.why.is_some());
-        assessment.held = held.map(|candidate| (candidate.tags, candidate.hold)).collect();
+        assessment.held = doubt::holds(candidates);
         expanded.alerts.retain(|alert| !assessment.held.contains_key(&alert.tags));
 
         assessment.pending_since = self.corrected_periods(&expanded.alerts).await;
@@ -93,58 +93,16 @@ impl AlertingRule<'_> {
         }
     }
 
-    /// Holds the changes that the store's own history contradicts.
-    async fn check_history(
-        &self,
-        candidates: &mut [Candidate],
-        assessment: &Assessment,
-        alerts: &[ResultAlert],
-    ) {
-        let slot = self.context.slot;
-        let Some(previous) = self.previous.filter(|previous| previous.succeeded_at.is_some()) else { return };
-        if previous.assessment().is_some_and(|earlier| earlier.question != assessment.question) {
-            return;
-        }
-
+    async fn confirm(&self, candidates: &mut [Candidate], assessment: &Assessment, alerts: &[ResultAlert]) {
         // An alert has ended for certain if its series is still there, and only a label such as its value has changed.
-        let identity = |labels: &TagSet| identity::of_alert(self.context.group(), self.rule, labels);
+        let identity = |labels: &TagSet| identity::of_output(self.context.group(), self.rule, labels);
         let present: BTreeSet<TagSet> = alerts.iter().map(|alert| identity(&alert.labels)).collect();
-        let is_open = |candidate: &&mut Candidate| {
-            let is_relabeled =
-                candidate.change == Change::End && present.contains(&identity(&candidate.labels));
-            candidate.why.is_none() && candidate.hold.certain_at < slot.time && !is_relabeled
+        let is_relabeled = |candidate: &Candidate| {
+            candidate.change == Change::End && present.contains(&identity(&candidate.labels))
         };
-        let open: Vec<&mut Candidate> = candidates.iter_mut().filter(is_open).collect();
-        let Some(certain_at) = open.iter().map(|candidate| candidate.hold.certain_at).min() else { return };
 
-        let history = self.history(Steps::of_check(certain_at, slot.time, slot.interval)).await;
-        for candidate in open {
-            let disagreement =
-                history.as_ref().map(|history| history.check(candidate, &identity(&candidate.labels)));
-            let doubt = match (disagreement, &assessment.warning) {
-                (Ok(None), _) => continue,
-                (Err(fault), _) => {
-                    Doubt::general(format!("a query of earlier results has failed: {}", fault.why))
-                }
-                (Ok(Some(_)), Some(warning)) => {
-                    Doubt { limit: Some(WARNING_DOUBT_MAX), ..Doubt::general(warning.reason()) }
-                }
-                (Ok(Some(Disagreement::Forgotten)), None) => Doubt::general(
-                    "the store lacks the data of earlier results, as if it were empty or another replica",
-                ),
-                (Ok(Some(Disagreement::OtherReplica)), None) => {
-                    Doubt::general("two queries had different results, as if they reached different replicas")
-                }
-            };
-            candidate.consider(&doubt, slot);
-        }
-    }
-
-    async fn history(&self, steps: Steps) -> Result<History, Fault> {
-        let series = steps.ask(self.context.store, (&self.rule.expr, self.context.query_offset())).await?;
-        let identifier =
-            Identifier::new(self.context.group(), self.rule, expansion::template_context(self.context));
-        Ok(History::new(steps, series, |labels| identifier.of_series(labels)))
+        let open = candidates.iter_mut().filter(|candidate| !is_relabeled(candidate)).collect();
+        confirmation::confirm(self.context, self.rule, self.previous, assessment, open).await;
     }
 
     /// The starts of the pending periods that have missed results, by the tags of their alerts.
@@ -159,14 +117,20 @@ impl AlertingRule<'_> {
         // Slots further back than the whole period cannot change whether the alert fires.
         let start = seen_at.max(slot.time.saturating_sub(self.rule.pending_period()));
         let steps = Steps::new(start, slot.time, slot.interval);
-        let history = if seen_at < slot.time { self.history(steps).await.ok() } else { None };
+        let history = if seen_at < slot.time {
+            confirmation::history(self.context, self.rule, steps).await.ok()
+        } else {
+            None
+        };
 
         let has_gap =
             history.as_ref().is_some_and(|history| periods.iter().any(|(_, period)| history.has_gap(period)));
         let inputs = if has_gap { self.history_of_inputs(steps).await } else { None };
 
         let start_of = |period: &PendingPeriod| match &history {
-            Some(history) if period.seen_at < slot.time => history.start_of(period, inputs.as_ref()),
+            Some(history) if period.seen_at < slot.time && history.is_recent(&period.identity) => {
+                history.start_of(period, inputs.as_ref())
+            }
             _ => period.paused_start(slot.time, slot.interval),
         };
         periods.iter().map(|(tags, period)| ((*tags).clone(), start_of(period))).collect()
@@ -182,7 +146,7 @@ impl AlertingRule<'_> {
         let slot = self.context.slot;
         let is_uninterrupted =
             (0..slot.interval.saturating_mul(2)).contains(&slot.time.saturating_sub(seen_at));
-        let identity = || identity::of_alert(self.context.group(), self.rule, &alert.labels);
+        let identity = || identity::of_output(self.context.group(), self.rule, &alert.labels);
         (!is_uninterrupted).then(|| PendingPeriod { identity: identity(), start: tracked.active_at, seen_at })
     }
 
@@ -192,7 +156,7 @@ impl AlertingRule<'_> {
         let input = compared.or_else(|| promql::selectors(&self.rule.expr).into_iter().next())?;
 
         let series =
-            steps.ask(self.context.store, (&format!("count({input})"), self.context.query_offset())).await;
+            steps.ask(self.context.store, &format!("count({input})"), self.context.query_offset()).await;
         Some(History::new(steps, series.ok()?, |_| TagSet::empty()))
     }
 }

@@ -10,7 +10,7 @@ use pipeline::rule_state::assessment::Assessment;
 use pipeline::rule_state::evaluation::Fault;
 use pipeline::rule_state::status::RuleStatus;
 use prometheus_rules::results::Sample;
-use prometheus_rules::{Group, Rule, Rules};
+use prometheus_rules::{Group, Rule, Rules, templates};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -40,6 +40,10 @@ impl<'a> Context<'a> {
     /// The time of the queries and of the written samples.
     pub fn data_time(&self) -> Time {
         self.slot.time.saturating_sub(self.query_offset())
+    }
+
+    pub fn for_templates(&self) -> templates::Context {
+        templates::Context::new(self.slot.time, &self.store.external_labels, &self.store.external_url)
     }
 
     /// False in shadow mode and during a trial.

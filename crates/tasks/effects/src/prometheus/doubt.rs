@@ -5,6 +5,7 @@ use pipeline::rule_state::assessment::{Assessment, CatchUp, Disruption, Hold, Wa
 use pipeline::rule_state::evaluation::Culprit;
 use pipeline::rule_state::status::RuleStatus;
 use promql::Inputs;
+use std::collections::BTreeMap;
 
 const MINUTE: i64 = 60_000_000_000;
 
@@ -155,6 +156,12 @@ fn new_catch_up(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp
         range.saturating_mul(2).min(CATCH_UP_MAX)
     };
     (length > 0).then(|| CatchUp { after: Disruption::Outage, until: slot.time.saturating_add(length) })
+}
+
+/// The holds of the candidates that are held, by their tags.
+pub(super) fn holds(candidates: Vec<Candidate>) -> BTreeMap<TagSet, Hold> {
+    let held = candidates.into_iter().filter(|candidate| candidate.why.is_some());
+    held.map(|candidate| (candidate.tags, candidate.hold)).collect()
 }
 
 /// Tells users what is held. `None` if nothing is.

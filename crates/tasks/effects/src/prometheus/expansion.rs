@@ -6,7 +6,7 @@ use model::TagSet;
 use pipeline::rule_state::evaluation::{Culprit, Fault, ResultAlert};
 use prometheus_rules::Rule;
 use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
-use prometheus_rules::templates::{self, Tab, link};
+use prometheus_rules::templates::{Tab, link};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -32,10 +32,6 @@ pub(super) struct Expanded {
     pub is_incomplete: bool,
 }
 
-pub(super) fn template_context(context: &Context<'_>) -> templates::Context {
-    templates::Context::new(context.slot.time, &context.store.external_labels, &context.store.external_url)
-}
-
 pub(super) async fn expand(
     context: &Context<'_>,
     rule: &Rule,
@@ -47,7 +43,7 @@ pub(super) async fn expand(
 
     let mut queries =
         Queries { deadline: Instant::now() + QUERY_TIME_MAX, count: 0, series: 0, has_failed: false };
-    let mut results_so_far = template_context(context);
+    let mut results_so_far = context.for_templates();
     let mut round = 0;
     let instances = loop {
         let instances = compute(samples.len() > LARGE_RESULT, || {

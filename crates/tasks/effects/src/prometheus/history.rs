@@ -50,7 +50,7 @@ impl Steps {
     }
 
     /// `offset` is the group's query offset. The times of the result are those of evaluations.
-    pub async fn ask(self, store: &Store, (expr, offset): (&str, i64)) -> Result<Vec<RangeSeries>, Fault> {
+    pub async fn ask(self, store: &Store, expr: &str, offset: i64) -> Result<Vec<RangeSeries>, Fault> {
         let end = self.now.saturating_sub(offset);
         let start = end.saturating_sub(self.step.saturating_mul(self.last));
         let mut all = store.query_range(expr, start..end, self.step).await?;
@@ -90,14 +90,14 @@ impl History {
     }
 
     pub fn check(&self, candidate: &Candidate, identity: &TagSet) -> Option<Disagreement> {
-        let Steps { now, step, last } = self.steps;
+        let Steps { now, last, .. } = self.steps;
         let none = BTreeSet::new();
         let times = self.times.get(identity).unwrap_or(&none);
 
         match candidate.change {
             Change::End if times.is_empty() => Some(Disagreement::Forgotten),
             Change::End => times.range(now..).next().map(|_| Disagreement::OtherReplica),
-            Change::Begin if times.range(now - step..).next().is_none() => Some(Disagreement::OtherReplica),
+            Change::Begin if !self.is_recent(identity) => Some(Disagreement::OtherReplica),
             Change::Begin => {
                 // The last certain result lacked the series, so a store that had it all along has lost data.
                 let earlier = self.steps_of(identity);
@@ -105,6 +105,13 @@ impl History {
                 until_certain.all(|number| earlier.contains(&number)).then_some(Disagreement::Forgotten)
             }
         }
+    }
+
+    /// Whether one of the last two steps has a series. Otherwise another replica has answered than the one that has just
+    /// returned it.
+    pub fn is_recent(&self, identity: &TagSet) -> bool {
+        let last = self.times.get(identity).and_then(BTreeSet::last);
+        last.is_some_and(|time| *time >= self.steps.now - self.steps.step)
     }
 
     /// The numbers of the steps that have a series.

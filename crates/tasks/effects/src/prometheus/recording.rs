@@ -1,17 +1,19 @@
 //! Evaluates recording rules, and writes their series and those of `ALERTS`.
 
+use super::confirmation::confirm;
 use super::context::Context;
+use super::doubt::{Candidate, Change, holds};
 use super::writes::{self, Write, WriteFailure};
 use super::written::{Target, mark_stale};
 use handler::trial::SideEffectKind;
 use model::TagSet;
 use parking_lot::Mutex;
-use pipeline::rule_state::assessment::Assessment;
+use pipeline::rule_state::assessment::{Assessment, Hold};
 use pipeline::rule_state::evaluation::{Culprit, Fault};
 use pipeline::rule_state::status::RuleStatus;
 use prometheus_rules::results::{self, ALERTS_FOR_STATE, NAME_LABEL};
 use prometheus_rules::{Rule, RuleKey};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -21,6 +23,9 @@ const PATIENCE_MAX: Duration = Duration::from_secs(30);
 
 /// An isolated member leaves the others a quarter of the interval to write first, or this long at most.
 const HEAD_START_MAX: Duration = Duration::from_secs(2);
+
+/// If a result lacks fewer series than its own number divided by this, that is the usual turnover and needs no further query.
+const TURNOVER_DIVISOR: usize = 10;
 
 /// More unwritten series are described by the labels that they share.
 const LISTED_MAX: usize = 100;
@@ -56,18 +61,46 @@ impl<'a> Recorder<'a> {
             }
         };
 
+        let mut kept = labels_of(&series);
+        assessment.held = self.hold_lacking_series(key, rule, previous, &assessment, &kept).await;
+        kept.extend(assessment.held.keys().cloned());
+        let mut unwritten: Vec<TagSet> = assessment.held.keys().cloned().collect();
+
         let sample = series.first().map(|(labels, _)| labels.clone());
-        if let Err(WriteFailure { fault, unwritten }) = self.write(key, series).await {
-            return (Err(fault), Assessment { unwritten: summary(unwritten), ..assessment });
+        if let Err(failure) = self.write(key, series, kept).await {
+            unwritten.extend(failure.unwritten);
+            return (Err(failure.fault), Assessment { unwritten: summary(unwritten), ..assessment });
         }
         self.offer_for_read_back(rule, sample);
 
         // A reader may have been evaluated just before this write.
         if let Some(earlier) = earlier.filter(|_| previous.is_some_and(|previous| previous.failure.is_some()))
         {
-            assessment.unwritten.clone_from(&earlier.unwritten);
+            unwritten.extend(earlier.unwritten.iter().cloned());
         }
-        (self.probe_in_trial().await, assessment)
+        (self.probe_in_trial().await, Assessment { unwritten: summary(unwritten), ..assessment })
+    }
+
+    /// The series that the result lacks only because the store has lost their data. A stale marker would end them on all replicas.
+    async fn hold_lacking_series(
+        &self,
+        key: RuleKey,
+        rule: &Rule,
+        previous: Option<&RuleStatus>,
+        assessment: &Assessment,
+        series: &BTreeSet<TagSet>,
+    ) -> BTreeMap<TagSet, Hold> {
+        let context = self.context;
+        let lacking = context.effects.written.lacking(&context.call.task, key, series);
+        let is_turnover = lacking.len() * TURNOVER_DIVISOR < series.len();
+        if lacking.is_empty() || is_turnover || !self.is_read(rule) {
+            return BTreeMap::new();
+        }
+
+        let candidate = |labels| Candidate::new(Change::End, (labels, labels), previous, context.slot);
+        let mut candidates: Vec<Candidate> = lacking.iter().map(candidate).collect();
+        confirm(context, rule, previous, assessment, candidates.iter_mut().collect()).await;
+        holds(candidates)
     }
 
     /// Writes `ALERTS` and `ALERTS_FOR_STATE`. Its result also stands for the group's writes as a whole.
@@ -75,8 +108,9 @@ impl<'a> Recorder<'a> {
         // An isolated member has its own starts of pending periods, which would conflict with those of the others.
         let is_isolated = self.context.effects.home.is_isolated;
         let is_own = |labels: &TagSet| is_isolated && labels.get(NAME_LABEL) == Some(ALERTS_FOR_STATE);
-        let series = series.iter().filter(|(labels, _)| !is_own(labels)).cloned().collect();
-        self.write(RuleKey::ALERTS, series).await.map_err(|failure| failure.fault)?;
+        let series: Vec<_> = series.iter().filter(|(labels, _)| !is_own(labels)).cloned().collect();
+        let kept = labels_of(&series);
+        self.write(RuleKey::ALERTS, series, kept).await.map_err(|failure| failure.fault)?;
 
         if self.context.recorded.is_empty() { Ok(()) } else { self.context.store.check_read_back().await }
     }
@@ -116,8 +150,13 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Writes the series of a rule, and marks those that it no longer has as stale.
-    async fn write(&self, key: RuleKey, series: Vec<(TagSet, f64)>) -> Result<(), WriteFailure> {
+    /// Writes the series of a rule, and marks its earlier ones as stale unless they are `kept`.
+    async fn write(
+        &self,
+        key: RuleKey,
+        series: Vec<(TagSet, f64)>,
+        kept: BTreeSet<TagSet>,
+    ) -> Result<(), WriteFailure> {
         let context = self.context;
         if context.rules.task.shadow || !context.store.is_writable() || self.is_withheld(&series) {
             return Ok(());
@@ -131,7 +170,6 @@ impl<'a> Recorder<'a> {
         }
 
         let time = context.data_time();
-        let labels = series.iter().map(|(labels, _)| labels.clone()).collect();
         let patience = *self.patience.lock();
         let written =
             Write { time, series, retry_period: self.interval }.send(&context.store.routes, patience).await;
@@ -141,7 +179,7 @@ impl<'a> Recorder<'a> {
             return written;
         }
 
-        let gone = context.effects.written.replace(task, &target, key, labels);
+        let gone = context.effects.written.replace(task, &target, key, kept);
         mark_stale(&target, time, gone, patience).await;
 
         // Another member has been faster after all.
@@ -176,17 +214,18 @@ impl<'a> Recorder<'a> {
     /// Only series that rules read must be visible to queries.
     fn offer_for_read_back(&self, rule: &Rule, sample: Option<TagSet>) {
         let context = self.context;
-        let Some(series) =
-            sample.filter(|_| context.writes() && context.store.read_back.lock().wants_sample())
-        else {
-            return;
-        };
-
-        let groups = context.groups_of_store();
-        let mut readers = groups.iter().flat_map(|(_, rules)| &rules.task.group.rules);
-        if readers.any(|reader| reader.expr.contains(&rule.record)) {
+        let Some(series) = sample.filter(|_| context.writes()) else { return };
+        let is_wanted = context.store.read_back.lock().wants_sample();
+        if is_wanted && self.is_read(rule) {
             context.store.read_back.lock().add(series, context.data_time());
         }
+    }
+
+    /// Whether any rule mentions the metric that this one records.
+    fn is_read(&self, rule: &Rule) -> bool {
+        let groups = self.context.groups_of_store();
+        let mut readers = groups.iter().flat_map(|(_, rules)| &rules.task.group.rules);
+        readers.any(|reader| reader.expr.contains(&rule.record))
     }
 
     /// A trial writes nothing, so a store that refuses writes would otherwise show only after the cutover.
@@ -196,6 +235,10 @@ impl<'a> Recorder<'a> {
         }
         writes::probe(&self.context.store.routes).await
     }
+}
+
+fn labels_of(series: &[(TagSet, f64)]) -> BTreeSet<TagSet> {
+    series.iter().map(|(labels, _)| labels.clone()).collect()
 }
 
 /// Some series, or the labels that they share if they are many.

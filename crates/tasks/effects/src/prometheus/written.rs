@@ -56,6 +56,13 @@ impl WrittenSeries {
         Some(self.0.lock().get(task)?.by_rule.get(&rule)?.iter().cloned().collect())
     }
 
+    /// The series that a rule has last written on this member, and that `series` lacks.
+    pub(super) fn lacking(&self, task: &Name, rule: RuleKey, series: &BTreeSet<TagSet>) -> Vec<TagSet> {
+        let groups = self.0.lock();
+        let written = groups.get(task).and_then(|group| group.by_rule.get(&rule));
+        written.map(|written| written.difference(series).cloned().collect()).unwrap_or_default()
+    }
+
     /// Another member evaluates the groups of this shard now.
     pub(crate) fn forget(&self, shard: u32) {
         self.0.lock().retain(|_, group| group.target.shard != shard);

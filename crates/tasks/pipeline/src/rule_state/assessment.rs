@@ -25,13 +25,14 @@ pub struct Assessment {
     pub question: u64,
     pub catch_up: Option<CatchUp>,
     pub warning: Option<Warning>,
-    /// The alerts that stay as they are, by their tags: those that the result lacks, and new ones that wait.
+    /// The alerts that stay as they are, by their tags: those that the result lacks, and new ones that wait. A recording
+    /// rule has the series that it does not mark as stale.
     pub held: BTreeMap<TagSet, Hold>,
     /// Tells users what is held, and why.
     pub notice: Option<String>,
     /// The corrected starts of pending periods that have missed results, by the tags of their alerts.
     pub pending_since: BTreeMap<TagSet, Time>,
-    /// Labels of the series that a failing recording rule has not written. One entry may stand for many series.
+    /// Labels of the series that a recording rule has not written. One entry may stand for many series.
     pub unwritten: Vec<TagSet>,
 }
 
