@@ -79,7 +79,7 @@ pub fn reshard(
 impl UnfinishedWork {
     fn load(&mut self, saved: &SavedShard<'_>, shard: &Shard) -> Result<(), Error> {
         let mut pending = PendingCalls::default();
-        pending.load(saved)?;
+        pending.load(saved, shard)?;
         let tasks: BTreeMap<&Name, &Arc<Task>> = shard.tasks().map(|task| (&task.id, task)).collect();
         let with_task = |call: &Arc<Call>| Some((Arc::clone(tasks.get(&call.task)?), Call::clone(call)));
         self.calls.extend(pending.calls().filter_map(with_task));
