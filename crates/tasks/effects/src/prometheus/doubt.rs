@@ -166,15 +166,15 @@ pub(super) fn holds(candidates: Vec<Candidate>) -> BTreeMap<TagSet, Hold> {
 
 /// Tells users what is held. `None` if nothing is.
 pub(super) fn notice(candidates: &[Candidate]) -> Option<String> {
-    let part = |change: Change, one: &str, several: &str| {
+    let part = |change: Change, singular: &str, plural: &str| {
         let mut reasons = candidates
             .iter()
             .filter(|candidate| candidate.change == change)
             .flat_map(|candidate| &candidate.why);
         let why = reasons.next()?;
         Some(match reasons.count() + 1 {
-            1 => format!("1 {one} is held, because {why}"),
-            count => format!("{count} {several} are held, because {why}"),
+            1 => format!("1 {singular} is held, because {why}"),
+            count => format!("{count} {plural} are held, because {why}"),
         })
     };
 
