@@ -129,7 +129,7 @@ async fn only_a_local_client_that_knows_a_secret_has_its_file_reread() {
     assert!(is_reread(local(&server, "PUT", "/alerts/routes", &tree("s3cret")).await));
 
     let export = server.get("/kapacitor/v1/alerts/routes").await;
-    let export: Value = serde_json::from_str(&export.text()).expect("JSON");
+    let export: Value = serde_json::from_str(export.text()).expect("JSON");
     assert!(export["config"].get("secret_files").is_none(), "{export}");
     assert!(is_reread(remote(&server, "PUT", "/alerts/routes", &json!({"config": export["config"]})).await));
 }
