@@ -1,7 +1,7 @@
 //! Evaluates an alerting rule. A series in the result counts, and an alert ends only on a result that could have contained it.
 
 use super::confirmation;
-use super::context::Context;
+use super::context::{Context, Queried};
 use super::doubt::{self, Candidate, Change, DOUBT_MAX, Doubt};
 use super::expansion::{self, Expanded};
 use super::history::{History, PendingPeriod, Steps};
@@ -9,10 +9,11 @@ use super::inputs;
 use model::{TagSet, Time};
 use pipeline::rule_state::assessment::Assessment;
 use pipeline::rule_state::evaluation::{Fault, ResultAlert};
-use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus};
+use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use prometheus_rules::Rule;
 use prometheus_rules::identity;
 use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::Instant;
 
 pub(super) struct AlertingRule<'a> {
     pub context: &'a Context<'a>,
@@ -25,55 +26,61 @@ pub(super) struct AlertingRule<'a> {
 
 impl AlertingRule<'_> {
     pub async fn evaluate(&self) -> Result<(Vec<ResultAlert>, Assessment), Fault> {
-        let (samples, mut assessment) = self.context.query(self.rule, self.previous).await?;
-        let mut expanded = expansion::expand(self.context, self.rule, &samples).await?;
+        let queried = self.context.query(self.rule, self.previous).await?;
+        let mut expanded = expansion::expand(self.context, self.rule, &queried.samples).await?;
 
         let mut candidates = self.candidates(&expanded.alerts);
         if !candidates.is_empty() {
-            self.apply_known_doubts(&mut candidates, &assessment, &expanded).await;
-            self.confirm(&mut candidates, &assessment, &expanded.alerts).await;
+            self.apply_known_doubts(&mut candidates, &queried, &expanded).await;
+            self.confirm(&mut candidates, &queried, &expanded.alerts).await;
         }
 
+        let Queried { mut assessment, deadline, .. } = queried;
         assessment.notice = doubt::notice(&candidates);
         assessment.held = doubt::holds(candidates);
         expanded.alerts.retain(|alert| !assessment.held.contains_key(&alert.tags));
 
-        assessment.pending_since = self.corrected_periods(&expanded.alerts).await;
+        assessment.pending_since = self.corrected_periods(&expanded.alerts, deadline).await;
         Ok((expanded.alerts, assessment))
     }
 
     /// The changes that missing data could have caused.
     fn candidates(&self, alerts: &[ResultAlert]) -> Vec<Candidate> {
-        let candidate = |change, alert: &ResultAlert| {
-            Candidate::new(change, (&alert.tags, &alert.labels), self.previous, self.context.slot)
-        };
         let none = BTreeMap::new();
         let tracked = self.previous.map_or(&none, |previous| &previous.alerts);
 
         let present: BTreeSet<&TagSet> = alerts.iter().map(|alert| &alert.tags).collect();
-        let ending = tracked
-            .values()
-            .filter(|alert| alert.absent_since.is_none() && !present.contains(&alert.latest.tags));
-        let mut candidates: Vec<Candidate> =
-            ending.map(|alert| candidate(Change::End, &alert.latest)).collect();
+        let lacking = tracked.values().filter(|alert| !present.contains(&alert.latest.tags));
+        let mut candidates: Vec<Candidate> = lacking.filter_map(|alert| self.ending(alert)).collect();
 
         let is_new = |alert: &&ResultAlert| tracked.get(&alert.tags).is_none_or(|known| known.has_ended());
         let new: Vec<&ResultAlert> = alerts.iter().filter(is_new).collect();
         if !new.is_empty() && promql::missing_data_can_add_series(&self.rule.expr) {
-            candidates.extend(new.into_iter().map(|alert| candidate(Change::Begin, alert)));
+            candidates.extend(new.into_iter().map(|alert| self.candidate(Change::Begin, alert)));
         }
         candidates
     }
 
-    /// Applies the doubts that need no further query.
-    async fn apply_known_doubts(
-        &self,
-        candidates: &mut [Candidate],
-        assessment: &Assessment,
-        expanded: &Expanded,
-    ) {
+    fn candidate(&self, change: Change, alert: &ResultAlert) -> Candidate {
+        Candidate::new(change, (&alert.tags, &alert.labels), self.previous, self.context.slot)
+    }
+
+    /// For an alert that the result lacks. `keep_firing_for` lets it end a second time, when that period is over.
+    fn ending(&self, alert: &TrackedAlert) -> Option<Candidate> {
         let slot = self.context.slot;
-        let mut doubts = inputs::doubts(self.context, self.rule, self.group).await;
+        let mut candidate = self.candidate(Change::End, &alert.latest);
+        let Some(absent_since) = alert.absent_since else { return Some(candidate) };
+
+        let is_over = slot.time.saturating_sub(absent_since) >= self.rule.keep_firing_for();
+        candidate.hold.certain_at = absent_since.saturating_sub(slot.interval);
+        (is_over && !alert.has_ended()).then_some(candidate)
+    }
+
+    /// Applies the doubts that need no further query.
+    async fn apply_known_doubts(&self, candidates: &mut [Candidate], queried: &Queried, expanded: &Expanded) {
+        let assessment = &queried.assessment;
+        let slot = self.context.slot;
+        let mut doubts = inputs::doubts(self.context, self.rule, self.group, queried.deadline).await;
         doubts.extend(assessment.catch_up.map(|catch_up| Doubt::general(catch_up.after.reason())));
 
         // Whether a warning concerns a recovery shows in the history.
@@ -93,7 +100,7 @@ impl AlertingRule<'_> {
         }
     }
 
-    async fn confirm(&self, candidates: &mut [Candidate], assessment: &Assessment, alerts: &[ResultAlert]) {
+    async fn confirm(&self, candidates: &mut [Candidate], queried: &Queried, alerts: &[ResultAlert]) {
         // An alert has ended for certain if its series is still there, and only a label such as its value has changed.
         let identity = |labels: &TagSet| identity::of_output(self.context.group(), self.rule, labels);
         let present: BTreeSet<TagSet> = alerts.iter().map(|alert| identity(&alert.labels)).collect();
@@ -102,11 +109,11 @@ impl AlertingRule<'_> {
         };
 
         let open = candidates.iter_mut().filter(|candidate| !is_relabeled(candidate)).collect();
-        confirmation::confirm(self.context, self.rule, self.previous, assessment, open).await;
+        confirmation::confirm(self.context, self.rule, self.previous, queried, open).await;
     }
 
     /// The starts of the pending periods that have missed results, by the tags of their alerts.
-    async fn corrected_periods(&self, alerts: &[ResultAlert]) -> BTreeMap<TagSet, Time> {
+    async fn corrected_periods(&self, alerts: &[ResultAlert], deadline: Instant) -> BTreeMap<TagSet, Time> {
         let slot = self.context.slot;
         let periods: Vec<(&TagSet, PendingPeriod)> =
             alerts.iter().filter_map(|alert| Some((&alert.tags, self.interrupted_period(alert)?))).collect();
@@ -118,14 +125,14 @@ impl AlertingRule<'_> {
         let start = seen_at.max(slot.time.saturating_sub(self.rule.pending_period()));
         let steps = Steps::new(start, slot.time, slot.interval);
         let history = if seen_at < slot.time {
-            confirmation::history(self.context, self.rule, steps).await.ok()
+            confirmation::history(self.context, self.rule, steps, deadline).await.ok()
         } else {
             None
         };
 
         let has_gap =
             history.as_ref().is_some_and(|history| periods.iter().any(|(_, period)| history.has_gap(period)));
-        let inputs = if has_gap { self.history_of_inputs(steps).await } else { None };
+        let inputs = if has_gap { self.history_of_inputs(steps, deadline).await } else { None };
 
         let start_of = |period: &PendingPeriod| match &history {
             Some(history) if period.seen_at < slot.time && history.is_recent(&period.identity) => {
@@ -151,12 +158,11 @@ impl AlertingRule<'_> {
     }
 
     /// The steps at which the store had data for the rule's condition.
-    async fn history_of_inputs(&self, steps: Steps) -> Option<History> {
+    async fn history_of_inputs(&self, steps: Steps, deadline: Instant) -> Option<History> {
         let compared = promql::comparison(&self.rule.expr).map(|comparison| comparison.value);
         let input = compared.or_else(|| promql::selectors(&self.rule.expr).into_iter().next())?;
 
-        let series =
-            steps.ask(self.context.store, &format!("count({input})"), self.context.query_offset()).await;
+        let series = steps.ask(self.context, &format!("count({input})"), deadline).await;
         Some(History::new(steps, series.ok()?, |_| TagSet::empty()))
     }
 }

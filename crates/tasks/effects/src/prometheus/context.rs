@@ -13,9 +13,24 @@ use prometheus_rules::results::Sample;
 use prometheus_rules::{Group, Rule, Rules, templates};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// A longer text of the store is cut off.
 pub(super) const TEXT_BYTES_MAX: usize = 1 << 10;
+
+/// The checks of a result may delay its pages by this time, and by a multiple of what its own query has taken.
+const CHECK_TIME: Duration = Duration::from_secs(10);
+const CHECK_TIME_FACTOR: u32 = 4;
+
+/// The result of a rule's expression.
+pub(super) struct Queried {
+    pub samples: Vec<Sample>,
+    /// What is in doubt about all of them.
+    pub assessment: Assessment,
+    /// A check that is unfinished by then counts as failed.
+    pub deadline: Instant,
+}
 
 pub(super) struct Context<'a> {
     pub effects: &'a Effects,
@@ -60,12 +75,7 @@ impl<'a> Context<'a> {
         groups.filter(|(_, rules)| !rules.task.shadow && is_same_store(&rules.task.store)).collect()
     }
 
-    /// The series of a rule's expression, and what is in doubt about all of them.
-    pub async fn query(
-        &self,
-        rule: &Rule,
-        previous: Option<&RuleStatus>,
-    ) -> Result<(Vec<Sample>, Assessment), Fault> {
+    pub async fn query(&self, rule: &Rule, previous: Option<&RuleStatus>) -> Result<Queried, Fault> {
         let query = RuleQuery {
             expr: &rule.expr,
             time: self.data_time(),
@@ -73,11 +83,14 @@ impl<'a> Context<'a> {
             reads_writes: !self.recorded.is_empty()
                 && promql::words(&rule.expr).any(|word| self.recorded.contains(word)),
         };
+        let started = Instant::now();
         let answer = self.store.evaluate(&query).await?;
+        let deadline = Instant::now() + CHECK_TIME + started.elapsed() * CHECK_TIME_FACTOR;
 
         let warning = answer.warning.map(|text| alert_types::clip(&text, TEXT_BYTES_MAX).to_owned());
         let assessment = doubt::assess(&rule.expr, previous, warning, self.slot);
-        Ok((answer.samples, Assessment { question: self.question(rule), ..assessment }))
+        let assessment = Assessment { question: self.question(rule), ..assessment };
+        Ok(Queried { samples: answer.samples, assessment, deadline })
     }
 
     fn question(&self, rule: &Rule) -> u64 {

@@ -1,7 +1,7 @@
 //! Decides when a result is in doubt, and for how long a doubt holds an alert. It does no I/O.
 
 use model::{TagSet, Time};
-use pipeline::rule_state::assessment::{Assessment, CatchUp, Disruption, Hold, Warning};
+use pipeline::rule_state::assessment::{Assessment, CatchUp, Disruption, Hold, Remarks, Warning};
 use pipeline::rule_state::evaluation::Culprit;
 use pipeline::rule_state::status::RuleStatus;
 use promql::Inputs;
@@ -122,28 +122,43 @@ pub(super) fn assess(
     slot: Slot,
 ) -> Assessment {
     let earlier = previous.and_then(RuleStatus::assessment);
-    let running = earlier.and_then(|earlier| earlier.catch_up).filter(|catch_up| slot.time < catch_up.until);
     let since =
         earlier.and_then(|earlier| earlier.warning.as_ref()).map_or(slot.time, |warning| warning.since);
 
     Assessment {
-        catch_up: previous.and_then(|previous| new_catch_up(expr, previous, slot)).or(running),
+        catch_up: previous.and_then(|previous| catch_up(expr, previous, slot)),
         warning: warning.map(|text| Warning { text, since: since.min(slot.time) }),
         ..Assessment::default()
     }
 }
 
-fn new_catch_up(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
+fn catch_up(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
     let latest = previous.succeeded_at.unwrap_or(Time::MIN).max(previous.evaluated_at);
     if slot.time < latest {
         return Some(CatchUp { after: Disruption::ClockStep, until: slot.time.saturating_add(DOUBT_MAX) });
     }
 
+    let earlier = match &previous.remarks {
+        Remarks::None => None,
+        // This version does not store why it has held alerts.
+        Remarks::Version5(hold) => {
+            Some(CatchUp { after: Disruption::Outage, until: hold.since.saturating_add(CATCH_UP_MAX) })
+        }
+        Remarks::Version6(assessment) => assessment.catch_up,
+    };
+    let running = earlier.filter(|catch_up| slot.time < catch_up.until);
+    running
+        .into_iter()
+        .chain(catch_up_after_outage(expr, previous, slot))
+        .max_by_key(|catch_up| catch_up.until)
+}
+
+fn catch_up_after_outage(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
     let store_failure = previous.failure.as_ref().filter(|failure| failure.fault.culprit == Culprit::Store);
     let unobserved =
         (slot.time - previous.evaluated_at).saturating_sub(slot.interval).saturating_sub(slot.duration);
     let outage = match store_failure {
-        Some(failure) => slot.time.saturating_sub(failure.since),
+        Some(failure) => slot.time.saturating_sub(previous.succeeded_at.unwrap_or(failure.since)),
         None if unobserved > UNOBSERVED_MIN => unobserved,
         None => return None,
     };
@@ -186,7 +201,6 @@ pub(super) fn notice(candidates: &[Candidate]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pipeline::rule_state::assessment::Remarks;
     use pipeline::rule_state::evaluation::Fault;
 
     /// Evaluates a rule at some minutes. `!` marks a failure of the store. Returns for each result whether it is in doubt.
@@ -216,6 +230,8 @@ mod tests {
             ("up == 0", "1 2! 3 4", ".!.."),
             ("up == 0", "1 2! 3! 4! 5! 6! 7 8 9", ".!!!!!??."),
             ("up == 0", "1 10 11 12", ".??."),
+            ("up == 0", "1 12! 13 14 15", ".!??."),
+            ("rate(errors[30s]) > 0", "60 1 2! 3 4 5 6", ".?!???."),
             ("rate(errors[30s]) > 0", "1 2! 3 4", ".!?."),
             ("rate(errors[5m]) > 0", "1 2! 3 4 5", ".!??."),
             ("absent(up)", "1 2! 3 4 5", ".!??."),

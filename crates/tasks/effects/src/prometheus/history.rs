@@ -1,12 +1,13 @@
 //! Asks the store about a rule's earlier slots: whether it still knows what it has reported, and what happened in slots without
 //! a result. One range query covers the past and the present, so one replica answers for both.
 
-use super::Store;
+use super::context::Context;
 use super::doubt::{Candidate, Change};
 use super::response::RangeSeries;
 use model::{TagSet, Time};
 use pipeline::rule_state::evaluation::Fault;
 use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::{Instant, timeout_at};
 
 const MILLISECOND: i64 = 1_000_000;
 const SECOND: i64 = 1000 * MILLISECOND;
@@ -49,11 +50,19 @@ impl Steps {
         (self.now.saturating_sub(time).saturating_add(self.step / 2)).div_euclid(self.step)
     }
 
-    /// `offset` is the group's query offset. The times of the result are those of evaluations.
-    pub async fn ask(self, store: &Store, expr: &str, offset: i64) -> Result<Vec<RangeSeries>, Fault> {
+    /// The times of the result are those of evaluations, without the group's query offset.
+    pub async fn ask(
+        self,
+        context: &Context<'_>,
+        expr: &str,
+        deadline: Instant,
+    ) -> Result<Vec<RangeSeries>, Fault> {
+        let offset = context.query_offset();
         let end = self.now.saturating_sub(offset);
         let start = end.saturating_sub(self.step.saturating_mul(self.last));
-        let mut all = store.query_range(expr, start..end, self.step).await?;
+
+        let response = timeout_at(deadline, context.store.query_range(expr, start..end, self.step)).await;
+        let mut all = response.map_err(|_| Fault::of_store("the store is slow to respond"))??;
         for (time, _) in all.iter_mut().flat_map(|series| &mut series.values) {
             *time = time.saturating_add(offset);
         }

@@ -10,6 +10,7 @@ use prometheus_rules::{Rule, RuleKey, Rules};
 use promql::Inputs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tokio::time::{Instant, timeout_at};
 
 /// A recording rule may be this many nanoseconds late, beyond one missed evaluation, before it counts as behind.
 const LATENESS_MAX: i64 = 10_000_000_000;
@@ -43,7 +44,12 @@ impl<'a> Reader<'a> {
 }
 
 /// `own` is the status of the rule's own group, with the results of this evaluation so far.
-pub(super) async fn doubts(context: &Context<'_>, rule: &Rule, own: &GroupStatus) -> Vec<Doubt> {
+pub(super) async fn doubts(
+    context: &Context<'_>,
+    rule: &Rule,
+    own: &GroupStatus,
+    deadline: Instant,
+) -> Vec<Doubt> {
     // Prometheus still records the series.
     if !context.writes() {
         return Vec::new();
@@ -63,7 +69,8 @@ pub(super) async fn doubts(context: &Context<'_>, rule: &Rule, own: &GroupStatus
             }
 
             if *task != context.call.task && !statuses.contains_key(task) {
-                statuses.insert(task, context.effects.home.rule_status(task).await);
+                let status = timeout_at(deadline, context.effects.home.rule_status(task)).await;
+                statuses.insert(task, status.ok().flatten());
             }
             let group = statuses.get(task).map_or(Some(own), Option::as_ref);
 

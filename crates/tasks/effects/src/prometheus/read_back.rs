@@ -13,6 +13,9 @@ const SPACING: Duration = Duration::from_secs(5);
 /// VictoriaMetrics shows a sample only after 30 seconds.
 const DELAY: Duration = Duration::from_secs(35);
 
+/// Checks stop when no recorded series is read any more, and their verdict must not outlast them.
+const VERDICT_AGE_MAX: Duration = Duration::from_secs(600);
+
 const QUEUE_MAX: usize = 16;
 
 /// A store that loses its data causes one run of misses, which is shorter than this.
@@ -25,6 +28,7 @@ const RUNS_MIN: u32 = 3;
 pub(super) struct ReadBack {
     queue: VecDeque<(Instant, TagSet, Time)>,
     offered_at: Option<Instant>,
+    checked_at: Option<Instant>,
     /// One bit for each of the last checks, with the latest as the lowest. It is set if the sample was missing.
     misses: u32,
 }
@@ -50,12 +54,14 @@ impl ReadBack {
     }
 
     pub fn note(&mut self, was_found: bool) {
+        self.checked_at = Some(Instant::now());
         self.misses = self.misses << 1 | u32::from(!was_found);
     }
 
     pub fn verdict(&self) -> Result<(), Fault> {
         let runs = (self.misses & !(self.misses >> 1)).count_ones();
-        if runs < RUNS_MIN && self.misses.trailing_ones() < LONG_RUN {
+        let is_faulty = runs >= RUNS_MIN || self.misses.trailing_ones() >= LONG_RUN;
+        if !is_faulty || self.checked_at.is_none_or(|at| at.elapsed() > VERDICT_AGE_MAX) {
             return Ok(());
         }
         Err(Fault::of_store(

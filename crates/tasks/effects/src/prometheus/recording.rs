@@ -1,7 +1,7 @@
 //! Evaluates recording rules, and writes their series and those of `ALERTS`.
 
 use super::confirmation::confirm;
-use super::context::Context;
+use super::context::{Context, Queried};
 use super::doubt::{Candidate, Change, holds};
 use super::writes::{self, Write, WriteFailure};
 use super::written::{Target, mark_stale};
@@ -53,7 +53,7 @@ impl<'a> Recorder<'a> {
         previous: Option<&RuleStatus>,
     ) -> (Result<(), Fault>, Assessment) {
         let earlier = previous.and_then(RuleStatus::assessment);
-        let (series, mut assessment) = match self.series(rule, previous).await {
+        let (series, queried) = match self.series(rule, previous).await {
             Ok(result) => result,
             Err(fault) => {
                 let unwritten = self.last_written(key, rule, previous);
@@ -62,7 +62,8 @@ impl<'a> Recorder<'a> {
         };
 
         let mut kept = labels_of(&series);
-        assessment.held = self.hold_lacking_series(key, rule, previous, &assessment, &kept).await;
+        let held = self.hold_lacking_series(key, rule, previous, &queried, &kept).await;
+        let assessment = Assessment { held, ..queried.assessment };
         kept.extend(assessment.held.keys().cloned());
         let mut unwritten: Vec<TagSet> = assessment.held.keys().cloned().collect();
 
@@ -87,7 +88,7 @@ impl<'a> Recorder<'a> {
         key: RuleKey,
         rule: &Rule,
         previous: Option<&RuleStatus>,
-        assessment: &Assessment,
+        queried: &Queried,
         series: &BTreeSet<TagSet>,
     ) -> BTreeMap<TagSet, Hold> {
         let context = self.context;
@@ -99,7 +100,7 @@ impl<'a> Recorder<'a> {
 
         let candidate = |labels| Candidate::new(Change::End, (labels, labels), previous, context.slot);
         let mut candidates: Vec<Candidate> = lacking.iter().map(candidate).collect();
-        confirm(context, rule, previous, assessment, candidates.iter_mut().collect()).await;
+        confirm(context, rule, previous, queried, candidates.iter_mut().collect()).await;
         holds(candidates)
     }
 
@@ -119,15 +120,16 @@ impl<'a> Recorder<'a> {
         &self,
         rule: &Rule,
         previous: Option<&RuleStatus>,
-    ) -> Result<(Vec<(TagSet, f64)>, Assessment), Fault> {
+    ) -> Result<(Vec<(TagSet, f64)>, Queried), Fault> {
         let context = self.context;
         if !context.store.is_writable() && !context.rules.task.shadow {
             return Err(Fault::of_store("the store has no remote-write-url"));
         }
 
-        let (samples, assessment) = context.query(rule, previous).await?;
+        let mut queried = context.query(rule, previous).await?;
+        let samples = std::mem::take(&mut queried.samples);
         let series = results::recorded(context.group(), rule, samples).map_err(Fault::of_rule)?;
-        Ok((series.into_iter().map(|sample| (sample.labels, sample.value)).collect(), assessment))
+        Ok((series.into_iter().map(|sample| (sample.labels, sample.value)).collect(), queried))
     }
 
     /// The series that go stale while a rule has no result.
@@ -221,11 +223,11 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Whether any rule mentions the metric that this one records.
+    /// Whether any rule may read the metric that this one records. Parsing them all would take too long.
     fn is_read(&self, rule: &Rule) -> bool {
         let groups = self.context.groups_of_store();
         let mut readers = groups.iter().flat_map(|(_, rules)| &rules.task.group.rules);
-        readers.any(|reader| reader.expr.contains(&rule.record))
+        readers.any(|reader| reader.expr.contains(&rule.record) || reader.expr.contains(NAME_LABEL))
     }
 
     /// A trial writes nothing, so a store that refuses writes would otherwise show only after the cutover.

@@ -35,7 +35,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a member that uses a relay tries its own route again.
 const DIRECT_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
+const FORM: (&str, &str) = ("content-type", http_client::FORM);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Endpoint {

@@ -126,7 +126,7 @@ fn track(rule: &mut RuleStatus, time: Time, alerts: Vec<ResultAlert>) -> BTreeSe
 
     let mut held = BTreeSet::new();
     for (tags, mut alert) in lacking {
-        if alert.absent_since.is_none() && rule.hold(&tags).is_some() {
+        if !alert.has_ended() && rule.hold(&tags).is_some() {
             held.insert(tags.clone());
         } else {
             alert.absent_since.get_or_insert(time);

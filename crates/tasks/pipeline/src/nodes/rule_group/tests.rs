@@ -184,6 +184,7 @@ fn alerts_follow_the_results_and_not_the_failures() {
         ("0s", "0s", "a???a?.", "F.....R"),
         ("0s", "0s", "a555a5.", "F.....R"),
         ("0s", "2m", "a???...", "F.....R"),
+        ("0s", "2m", "a.???.", "F....R"),
         ("2m", "0s", "aa???a", ".....F"),
     ] {
         let mut ruler =
