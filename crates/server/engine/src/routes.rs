@@ -40,8 +40,7 @@ impl Engine {
         errors.extend(handler::receivers::moved_secrets(&given, &document, stored));
 
         // A member of version 5 would show the files in exports, and then refuse those.
-        let can_store_files = self.cluster.is_none() || self.catalog().has_version_6();
-        let mut files = if can_store_files {
+        let mut files = if self.catalog().has_version_6() {
             handler::receivers::confirm_files(&document, offered, stored)
         } else {
             SecretFiles::new()

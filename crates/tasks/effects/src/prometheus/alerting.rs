@@ -26,8 +26,12 @@ pub(super) struct AlertingRule<'a> {
 
 impl AlertingRule<'_> {
     pub async fn evaluate(&self) -> Result<(Vec<ResultAlert>, Assessment), Fault> {
-        let queried = self.context.query(self.rule, self.previous).await?;
+        let mut queried = self.context.query(self.rule, self.previous).await?;
+
+        // The queries of templates have their own time.
+        let started = Instant::now();
         let mut expanded = expansion::expand(self.context, self.rule, &queried.samples).await?;
+        queried.deadline += started.elapsed();
 
         let mut candidates = self.candidates(&expanded.alerts);
         if !candidates.is_empty() {
