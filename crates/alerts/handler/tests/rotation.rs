@@ -121,6 +121,17 @@ async fn a_member_with_a_wrong_file_uses_the_stored_secret() {
 }
 
 #[tokio::test]
+async fn a_wrong_secret_that_is_refused_as_content_gives_way_to_the_stored_one() {
+    let receiver = Receiver::with(|request| {
+        Response::status(if request.header("authorization") == Some("Bearer old") { 200 } else { 400 })
+    });
+    let mut member = Member::with_token(&receiver);
+    member.rotate("older");
+    member.notify().await;
+    assert_eq!(tokens(&receiver).await, ["older", "old"]);
+}
+
+#[tokio::test]
 async fn a_wrong_client_secret_gives_way_to_the_stored_one() {
     let issuer = Receiver::with(|request| match request.header("authorization") {
         Some("Basic bWU6b2xk") => Response::new(200, &[], r#"{"access_token":"issued"}"#),

@@ -96,7 +96,8 @@ impl RotatingClient {
 
 /// Whether other secrets could avoid a failure, and nobody would get the notification twice.
 fn may_concern_secret(error: &DeliveryError) -> bool {
-    let is_refusal = !error.retryable && error.cause == FailureCause::Other;
+    // PagerDuty has its key in the content.
+    let is_refusal = !error.retryable && matches!(error.cause, FailureCause::Other | FailureCause::Content);
     (is_refusal || error.is_login_failure) && error.reached.is_empty()
 }
 
@@ -122,7 +123,13 @@ impl ReceiverClient for RotatingClient {
                     Err(_) => {}
                 }
             }
-            Err(self.blame_missing_file(refusal))
+
+            // Content that was refused is sent again in a minimal form, and must not wait for another member.
+            Err(if refusal.cause == FailureCause::Content {
+                refusal
+            } else {
+                self.blame_missing_file(refusal)
+            })
         })
     }
 
