@@ -1,10 +1,11 @@
 //! Reads Prometheus' rule files, and Kubernetes manifests with PrometheusRule objects.
 
 use prometheus_rules::{FileSize, Group, Rule, RuleFile};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde::de::{Error, IgnoredAny, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_saphyr::Spanned;
 use std::collections::HashMap;
+use std::fmt;
 
 /// Comments that choose a file's settings, so that promtool and Prometheus still accept the file.
 const STORE_COMMENT: &str = "# farad-store:";
@@ -19,7 +20,7 @@ type PlacedGroup = Spanned<Group<Spanned<Rule>>>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Document {
-    groups: Option<Vec<PlacedGroup>>,
+    groups: Option<GroupList>,
     kind: Option<Spanned<String>>,
     metadata: Option<Metadata>,
     spec: Option<Spec>,
@@ -42,7 +43,34 @@ struct Metadata {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Spec {
-    groups: Option<Vec<PlacedGroup>>,
+    groups: Option<GroupList>,
+}
+
+/// A list that is too large by itself is refused before the rest of the file is parsed.
+struct GroupList(Vec<PlacedGroup>);
+
+impl<'de> Deserialize<'de> for GroupList {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<GroupList, D::Error> {
+        input.deserialize_seq(GroupList(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for GroupList {
+    type Value = GroupList;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of groups")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<GroupList, A::Error> {
+        let mut size = FileSize::new("");
+        while let Some(placed) = items.next_element::<PlacedGroup>()? {
+            let group = placed.value.clone().map_rules(|rule| rule.value);
+            size.add(&group).map_err(|why| A::Error::custom(format!("group {:?}: {why}", group.name)))?;
+            self.0.push(placed);
+        }
+        Ok(self)
+    }
 }
 
 /// An error has the line and the cause.
@@ -117,7 +145,7 @@ impl Groups {
 
         let earlier = self.all.len();
         let in_spec = document.spec.and_then(|spec| spec.groups);
-        for mut placed in document.groups.into_iter().chain(in_spec).flatten() {
+        for mut placed in document.groups.into_iter().chain(in_spec).flat_map(|list| list.0) {
             let name = &mut placed.value.name;
             // Names need to be unique only within an object.
             if let Some(Metadata { namespace, name: Some(object) }) = &document.metadata
@@ -222,6 +250,10 @@ mod tests {
         };
         let error = read(&format!("{}---\n{}", groups(0..3000), groups(3000..5002))).unwrap_err();
         assert_eq!(error, "line 5004: the file has more than 5000 groups: split it");
+
+        // The parser never reaches the invalid end.
+        let error = read(&format!("{}- [", groups(0..5100))).unwrap_err();
+        assert!(error.contains("more than 5000 groups"), "{error}");
 
         let aliases: String = (0..90).map(|number| format!("      a{number}: *long\n")).collect();
         let text = format!("{RULE}    annotations:\n      a: &long {}\n{aliases}", "x".repeat(200_000));
