@@ -5,6 +5,7 @@ use crate::links::routed;
 use crate::services::{config, services};
 use alert_types::incident::Incident;
 use alert_types::notification::{Notification, Occasion, Urgency};
+use alert_types::{Delivery, DeliveryId};
 use model::{Level, TagSet};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -413,8 +414,9 @@ async fn later_notifications_edit_slacks_first_message_or_reply_to_it() {
             format!("slack_configs: [{{api_url: '{url}', channel: ops, send_resolved: true, {keys}}}]");
         let first = routed(&rig, &integration, &["a"]);
 
-        for occasion in [Occasion::First, Occasion::Reminder, Occasion::AllResolved, Occasion::First] {
-            let mut delivery = first.clone();
+        let occasions = [Occasion::First, Occasion::Reminder, Occasion::AllResolved, Occasion::First];
+        for (id, occasion) in (1..).zip(occasions) {
+            let mut delivery = Delivery { id: DeliveryId(id), ..first.clone() };
             let group = Arc::make_mut(delivery.group.as_mut().expect("a group"));
             group.occasion = occasion;
             group.alerts[0].1.ends = (occasion == Occasion::AllResolved).then_some(1);

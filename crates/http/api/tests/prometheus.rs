@@ -12,10 +12,7 @@ async fn grafanas_test_succeeds_and_a_query_for_series_is_refused() {
 
     for response in [posted, in_url] {
         let body: Value = response.text().parse().expect("JSON");
-        assert_eq!(
-            body,
-            json!({"status": "success", "data": {"resultType": "scalar", "result": [4.0, "2"]}})
-        );
+        assert_eq!(body, json!({"status": "success", "data": {"resultType": "scalar", "result": [4, "2"]}}));
     }
 
     for (parameters, cause) in [("query=up", "send this query to the store"), ("query=1&time=soon", "time")] {
