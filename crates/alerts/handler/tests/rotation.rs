@@ -169,6 +169,20 @@ async fn a_page_waits_for_a_missing_file() {
     member.rig.delivered(1).await;
 }
 
+#[tokio::test]
+async fn a_page_waits_for_a_missing_file_if_even_its_minimal_form_is_refused() {
+    let receiver = Receiver::with(|request| {
+        Response::status(if request.header("authorization") == Some("Bearer new") { 200 } else { 400 })
+    });
+    let mut member = Member::with_token(&receiver);
+    member.remove_file();
+    member.submit();
+    assert!(member.rig.failure().await.contains("this member cannot read"));
+
+    member.rotate("new");
+    member.rig.delivered(1).await;
+}
+
 struct OtherMember(handler::Deliverer);
 
 impl Peers for OtherMember {

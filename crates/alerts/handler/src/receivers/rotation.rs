@@ -124,8 +124,8 @@ impl ReceiverClient for RotatingClient {
                 }
             }
 
-            // Content that was refused is sent again in a minimal form, and must not wait for another member.
-            Err(if refusal.cause == FailureCause::Content {
+            // Content that was refused is sent again in a minimal form, before another member is asked.
+            Err(if refusal.cause == FailureCause::Content && !retry.is_plain() {
                 refusal
             } else {
                 self.blame_missing_file(refusal)
