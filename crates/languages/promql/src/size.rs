@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn patterns_count_by_their_compiled_size() {
-        let selector = |pattern: &str, count| format!("up{{{}}}", format!("a=~`{pattern}`,").repeat(count));
+        let selector = |pattern: &str, count| format!("up{{{}}}", format!("a=~{pattern:?},").repeat(count));
         assert!(!is_too_large(&selector("web.*", 50)));
         assert!(!is_too_large(&selector(r"\w{100}", 3)) && is_too_large(&selector(r"\w{100}", 4)));
     }

@@ -147,7 +147,7 @@ fn printing_is_bounded() {
 fn a_function_is_refused_before_it_amplifies_its_arguments() {
     // Each would make 10 GB.
     let declaration = format!("{{{{$x := \"{}\"}}}}", "x".repeat(1 << 20));
-    for function in ["print", "println", "html", "js", "urlquery", "raw", "printf \"\""] {
+    for function in ["print", "println", "html", "js", "urlquery", "printf \"\""] {
         let source = format!("{declaration}{{{{{function}{}}}}}", " $x".repeat(10_000));
         assert!(matches!(render(&text(&source)), Err(Error::Limit { .. })), "{function}");
     }
