@@ -76,7 +76,8 @@ fn a_member_that_cannot_reach_the_store_still_pages() {
     const GROUPS: usize = 24;
 
     let store = FakeStore::start();
-    let sites = Site::cluster(&store.section(), "");
+    // On a busy machine a member could be isolated, and would notify too.
+    let sites = Site::cluster(&store.section(), "alone-after = '10m'\n");
     let configuration = std::fs::read_to_string(sites[0].path("kapacitor.conf")).unwrap();
     let unreachable = format!("http://127.0.0.1:{}", free_port());
     sites[0].save("kapacitor.conf", &configuration.replace(&store.url(), &unreachable));

@@ -57,8 +57,8 @@ fn option(config: &Config, section: &str, name: &str, option: &str) -> Value {
 #[test]
 fn options_are_set_and_deleted() {
     for (changes, section, name, key, expected) in [
-        (vec![("smtp/", json!({"set": {"port": 26}}))], "smtp", "", "port", json!(26)),
-        (vec![("smtp/", json!({"set": {"port": "26"}}))], "smtp", "", "port", json!(26)),
+        (vec![("smtp/", json!({"set": {"port": 26, "password": "geheim"}}))], "smtp", "", "port", json!(26)),
+        (vec![("smtp/", json!({"set": {"port": "26", "password": ""}}))], "smtp", "", "port", json!(26)),
         (vec![("smtp/", json!({"set": {"idle-timeout": "1m"}}))], "smtp", "", "idle-timeout", json!("1m0s")),
         (vec![("smtp/", json!({"set": {"to": []}}))], "smtp", "", "to", Value::Null),
         (
@@ -70,7 +70,10 @@ fn options_are_set_and_deleted() {
         ),
         (vec![("smtp/", json!({"set": {"password": ""}}))], "smtp", "", "password", json!(false)),
         (
-            vec![("smtp/", json!({"set": {"port": 26}})), ("smtp/", json!({"delete": ["port", "nosuch"]}))],
+            vec![
+                ("smtp/", json!({"set": {"port": 26, "password": "geheim"}})),
+                ("smtp/", json!({"delete": ["port", "nosuch"]})),
+            ],
             "smtp",
             "",
             "port",
@@ -156,7 +159,7 @@ fn rejections_give_the_reason() {
             json!({"set": {"b": 1, "a": 1}}),
             "failed to override configuration smtp/: unknown options [a b] in section smtp",
         ),
-        ("smtp/", json!({"set": {"enabled": true, "port": 0}}), "smtp.port: invalid port 0"),
+        ("smtp/", json!({"set": {"enabled": true, "port": 0, "password": ""}}), "smtp.port: invalid port 0"),
         (
             "httppost/ep",
             json!({"set": {"headers": {"c": 1}}}),

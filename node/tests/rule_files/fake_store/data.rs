@@ -91,9 +91,10 @@ impl Data {
             return aggregate(&matrix, times, |count| (count == 0).then_some(1.0));
         }
 
-        if let Some(selector) = argument("count_over_time", expr).and_then(|range| range.strip_suffix("[1s]"))
+        if let Some(selector) =
+            argument("count_over_time", expr).and_then(|range| range.strip_suffix("[1ms]"))
         {
-            return self.read(self.select(selector), times, visible, count_in_last_second);
+            return self.read(self.select(selector), times, visible, samples_at);
         }
         self.read(self.select(expr), times, visible, latest)
     }
@@ -128,9 +129,8 @@ fn latest(timeline: &Timeline, time: Millis) -> Option<f64> {
     *timeline.range(..=time).next_back()?.1
 }
 
-fn count_in_last_second(timeline: &Timeline, time: Millis) -> Option<f64> {
-    let count = timeline.range(time - 999..=time).filter(|(_, value)| value.is_some()).count();
-    (count > 0).then_some(count as f64)
+fn samples_at(timeline: &Timeline, time: Millis) -> Option<f64> {
+    timeline.get(&time)?.map(|_| 1.0)
 }
 
 /// One series without labels, whose value at each time depends on the number of series that have one.

@@ -228,7 +228,7 @@ impl Store {
         };
 
         let matchers: Vec<String> = series.iter().map(matcher).collect();
-        let samples = self.query(&format!("count_over_time({{{}}}[1s])", matchers.join(",")), time).await?;
+        let samples = self.query(&format!("count_over_time({{{}}}[1ms])", matchers.join(",")), time).await?;
         Ok(!samples.is_empty())
     }
 
