@@ -62,7 +62,7 @@ impl GroupView {
     /// The name and the health of each rule, and then those of the group's writes.
     fn healths(&self, now: Time) -> impl Iterator<Item = (&str, RuleHealth<'_>)> {
         let rules = self.rules.iter().map(|(key, rule)| (key, rule.name()));
-        rules.chain([(RuleKey::ALERTS, "ALERTS")]).map(move |(key, name)| (name, self.health(key, now)))
+        rules.chain([(RuleKey::ALERTS, "writing")]).map(move |(key, name)| (name, self.health(key, now)))
     }
 
     /// Why the first of its failing rules fails.

@@ -23,7 +23,13 @@ pub fn failing_rules(rules: &[String]) -> Option<Problem> {
 /// Each string names a rule, and says what it holds.
 pub fn holding_rules(rules: &[String]) -> Option<Problem> {
     let what = format!("results of rules are in doubt: {}", first_few(rules)?);
-    Some(warning(what, "kapacitor rules list; a hold ends with its cause").about(Subject::RulesHolding))
+    Some(
+        warning(
+            what,
+            "see kapacitor rules list; a hold ends within 15 minutes, unless a recording rule keeps failing",
+        )
+        .about(Subject::RulesHolding),
+    )
 }
 
 fn first_few(rules: &[String]) -> Option<String> {

@@ -60,9 +60,17 @@ impl AlertingRule<'_> {
         let is_new = |alert: &&ResultAlert| tracked.get(&alert.tags).is_none_or(|known| known.has_ended());
         let new: Vec<&ResultAlert> = alerts.iter().filter(is_new).collect();
         if !new.is_empty() && promql::missing_data_can_add_series(&self.rule.expr) {
-            candidates.extend(new.into_iter().map(|alert| self.candidate(Change::Begin, alert)));
+            // An alert is not new if only a label such as its value has changed.
+            let active = tracked.values().filter(|known| !known.has_ended());
+            let active: BTreeSet<TagSet> = active.map(|known| self.identity(&known.latest.labels)).collect();
+            let new = new.into_iter().filter(|alert| !active.contains(&self.identity(&alert.labels)));
+            candidates.extend(new.map(|alert| self.candidate(Change::Begin, alert)));
         }
         candidates
+    }
+
+    fn identity(&self, labels: &TagSet) -> TagSet {
+        identity::of_output(self.context.group(), self.rule, labels)
     }
 
     fn candidate(&self, change: Change, alert: &ResultAlert) -> Candidate {
@@ -106,10 +114,9 @@ impl AlertingRule<'_> {
 
     async fn confirm(&self, candidates: &mut [Candidate], queried: &Queried, alerts: &[ResultAlert]) {
         // An alert has ended for certain if its series is still there, and only a label such as its value has changed.
-        let identity = |labels: &TagSet| identity::of_output(self.context.group(), self.rule, labels);
-        let present: BTreeSet<TagSet> = alerts.iter().map(|alert| identity(&alert.labels)).collect();
+        let present: BTreeSet<TagSet> = alerts.iter().map(|alert| self.identity(&alert.labels)).collect();
         let is_relabeled = |candidate: &Candidate| {
-            candidate.change == Change::End && present.contains(&identity(&candidate.labels))
+            candidate.change == Change::End && present.contains(&self.identity(&candidate.labels))
         };
 
         let open = candidates.iter_mut().filter(|candidate| !is_relabeled(candidate)).collect();
@@ -157,7 +164,7 @@ impl AlertingRule<'_> {
         let slot = self.context.slot;
         let is_uninterrupted =
             (0..slot.interval.saturating_mul(2)).contains(&slot.time.saturating_sub(seen_at));
-        let identity = || identity::of_output(self.context.group(), self.rule, &alert.labels);
+        let identity = || self.identity(&alert.labels);
         (!is_uninterrupted).then(|| PendingPeriod { identity: identity(), start: tracked.active_at, seen_at })
     }
 

@@ -10,6 +10,13 @@ use prometheus_rules::Rule;
 use prometheus_rules::identity::{self, Identifier};
 use tokio::time::Instant;
 
+/// How far a check looks behind the last result, in nanoseconds. Samples that arrive late change what the store says about that
+/// result itself.
+const LEAD: i64 = 60_000_000_000;
+
+/// A second, costlier check looks as far as PromQL does, for samples that arrive minutes late.
+const LOOKBACK: i64 = 5 * LEAD;
+
 pub(super) async fn confirm(
     context: &Context<'_>,
     rule: &Rule,
@@ -17,22 +24,29 @@ pub(super) async fn confirm(
     queried: &Queried,
     mut candidates: Vec<&mut Candidate>,
 ) {
-    let assessment = &queried.assessment;
-    let slot = context.slot;
-    let earlier = previous.and_then(RuleStatus::assessment);
-    if earlier.is_some_and(|earlier| earlier.question != assessment.question) {
-        return;
+    let (assessment, slot) = (&queried.assessment, context.slot);
+    candidates.retain(|candidate| candidate.why.is_none() && candidate.hold.certain_at < slot.time);
+
+    // An edit changes the past too, so it explains a disagreement, unless that has begun before.
+    if let Some(previous) = previous
+        && previous.assessment().is_some_and(|earlier| earlier.question != assessment.question)
+    {
+        candidates.retain(|candidate| previous.hold(&candidate.tags).is_some());
     }
 
-    candidates.retain(|candidate| candidate.why.is_none() && candidate.hold.certain_at < slot.time);
-    let Some(certain_at) = candidates.iter().map(|candidate| candidate.hold.certain_at).min() else { return };
-    let steps = Steps::of_check(certain_at, slot.time, slot.interval);
-    let history = history(context, rule, steps, queried.deadline).await;
+    let mut found = disagreements(context, rule, &candidates, LEAD, queried.deadline).await;
+    let has_forgotten =
+        |found: &Disagreements| found.iter().flatten().any(|found| *found == Some(Disagreement::Forgotten));
+    if has_forgotten(&found) && assessment.warning.is_none() {
+        found = disagreements(context, rule, &candidates, LOOKBACK, queried.deadline).await;
+        if has_forgotten(&found) {
+            context.store.routes.leave_replica("it lacks the data of earlier results");
+        }
+    }
 
-    for candidate in candidates {
-        let identity = identity::of_output(context.group(), rule, &candidate.labels);
-        let doubt = match &history {
-            Ok(history) => history.check(candidate, &identity).map(|found| doubt_of(&found, assessment)),
+    for (at, candidate) in candidates.into_iter().enumerate() {
+        let doubt = match &found {
+            Ok(found) => found[at].as_ref().map(|found| doubt_of(found, assessment)),
             Err(fault) => {
                 Some(Doubt::general(format!("a query of earlier results has failed: {}", fault.why)))
             }
@@ -41,6 +55,29 @@ pub(super) async fn confirm(
             candidate.consider(&doubt, slot);
         }
     }
+}
+
+/// One entry for each candidate.
+type Disagreements = Result<Vec<Option<Disagreement>>, Fault>;
+
+/// Looks back to `lead` nanoseconds before the last certain results.
+async fn disagreements(
+    context: &Context<'_>,
+    rule: &Rule,
+    candidates: &[&mut Candidate],
+    lead: i64,
+    deadline: Instant,
+) -> Disagreements {
+    let Some(certain_at) = candidates.iter().map(|candidate| candidate.hold.certain_at).min() else {
+        return Ok(Vec::new());
+    };
+
+    let steps = Steps::of_check(certain_at.saturating_sub(lead), context.slot.time, context.slot.interval);
+    let history = history(context, rule, steps, deadline).await?;
+    let check = |candidate: &&mut Candidate| {
+        history.check(candidate, &identity::of_output(context.group(), rule, &candidate.labels))
+    };
+    Ok(candidates.iter().map(check).collect())
 }
 
 fn doubt_of(disagreement: &Disagreement, assessment: &Assessment) -> Doubt {

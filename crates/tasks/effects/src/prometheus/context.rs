@@ -88,7 +88,10 @@ impl<'a> Context<'a> {
         let deadline = Instant::now() + CHECK_TIME + started.elapsed() * CHECK_TIME_FACTOR;
 
         let warning = answer.warning.map(|text| alert_types::clip(&text, TEXT_BYTES_MAX).to_owned());
-        let assessment = doubt::assess(&rule.expr, previous, warning, self.slot);
+        let since_last = previous.map_or(0, |previous| self.slot.time.abs_diff(previous.evaluated_at));
+        let has_switched =
+            self.store.routes.has_switched_within(Duration::from_nanos(since_last) + started.elapsed());
+        let assessment = doubt::assess(&rule.expr, previous, warning, Slot { has_switched, ..self.slot });
         let assessment = Assessment { question: self.question(rule), ..assessment };
         Ok(Queried { samples: answer.samples, assessment, deadline })
     }

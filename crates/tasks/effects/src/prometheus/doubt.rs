@@ -28,6 +28,8 @@ pub(super) struct Slot {
     pub interval: i64,
     /// Of the group's previous evaluation.
     pub duration: i64,
+    /// The queries have moved to another replica since the last result. It may have had an outage of its own.
+    pub has_switched: bool,
 }
 
 /// A reason why a result may wrongly lack or have a series.
@@ -160,6 +162,7 @@ fn catch_up_after_outage(expr: &str, previous: &RuleStatus, slot: Slot) -> Optio
     let outage = match store_failure {
         Some(failure) => slot.time.saturating_sub(previous.succeeded_at.unwrap_or(failure.since)),
         None if unobserved > UNOBSERVED_MIN => unobserved,
+        None if slot.has_switched => 0,
         None => return None,
     };
 
@@ -203,14 +206,19 @@ mod tests {
     use super::*;
     use pipeline::rule_state::evaluation::Fault;
 
-    /// Evaluates a rule at some minutes. `!` marks a failure of the store. Returns for each result whether it is in doubt.
+    /// Evaluates a rule at some minutes. `!` marks a failure of the store, and `*` another replica.
+    /// Returns for each result whether it is in doubt.
     fn doubts(expr: &str, minutes: &str) -> String {
         let mut status: Option<RuleStatus> = None;
         let mut story = String::new();
         for word in minutes.split(' ') {
-            let time = word.trim_end_matches('!').parse::<i64>().unwrap() * MINUTE;
-            let assessment =
-                assess(expr, status.as_ref(), None, Slot { time, interval: MINUTE, duration: 0 });
+            let time = word.trim_end_matches(['!', '*']).parse::<i64>().unwrap() * MINUTE;
+            let assessment = assess(
+                expr,
+                status.as_ref(),
+                None,
+                Slot { time, interval: MINUTE, duration: 0, has_switched: word.ends_with('*') },
+            );
 
             let status = status.get_or_insert_default();
             if word.ends_with('!') {
@@ -234,6 +242,7 @@ mod tests {
             ("rate(errors[30s]) > 0", "60 1 2! 3 4 5 6", ".?!???."),
             ("rate(errors[30s]) > 0", "1 2! 3 4", ".!?."),
             ("rate(errors[5m]) > 0", "1 2! 3 4 5", ".!??."),
+            ("rate(errors[5m]) > 0", "1 2* 3 4", ".??."),
             ("absent(up)", "1 2! 3 4 5", ".!??."),
             ("up == 0", "60 1 2 3 4 5 6", ".?????."),
         ] {
@@ -246,7 +255,12 @@ mod tests {
         let tags = TagSet::new([("host", "a")]);
         let mut status = RuleStatus::default();
         let is_held = |minute: &&i64| {
-            let slot = Slot { time: **minute * MINUTE, interval: interval * MINUTE, duration: 0 };
+            let slot = Slot {
+                time: **minute * MINUTE,
+                interval: interval * MINUTE,
+                duration: 0,
+                has_switched: false,
+            };
             let mut candidate = Candidate::new(change, (&tags, &tags), Some(&status), slot);
             candidate.consider(&Doubt { limit, ..Doubt::general("why") }, slot);
 

@@ -58,6 +58,7 @@ impl Evaluation<'_> {
                 time: self.time,
                 interval: self.rules.interval(),
                 duration: self.previous.duration(),
+                has_switched: false,
             },
             recorded: rules.iter().filter(|rule| !rule.is_alerting()).map(|rule| &*rule.record).collect(),
         };
@@ -99,7 +100,7 @@ impl Evaluation<'_> {
                     Err(fault) => self.result(key, started, Err(fault), None),
                 }
             } else {
-                let (written, assessment) = recorder.record(key, rule, previous).await;
+                let (written, assessment) = recorder.record(key, rule, previous, &group).await;
                 let result = self.result(key, started, written.map(|()| Vec::new()), Some(assessment));
                 let status = group.to_mut().rules.entry(key).or_default();
                 status.note(self.time, result.duration, result.alerts.clone().err(), result.remarks.clone());

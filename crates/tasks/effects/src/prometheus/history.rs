@@ -12,9 +12,6 @@ use tokio::time::{Instant, timeout_at};
 const MILLISECOND: i64 = 1_000_000;
 const SECOND: i64 = 1000 * MILLISECOND;
 
-/// How far a check looks behind the last result. Samples that arrive late change what the store says about that result itself.
-const LEAD: i64 = 60 * SECOND;
-
 /// A check has about one point for each scrape, unless the interval is shorter or much longer.
 const SCRAPE_INTERVAL: i64 = 15 * SECOND;
 const STEPS_PER_INTERVAL_MAX: i64 = 8;
@@ -39,10 +36,10 @@ impl Steps {
         Steps { now, step, last: count(step) }
     }
 
-    /// For a check of alerts that were last certain at `certain_at` or later.
-    pub fn of_check(certain_at: Time, now: Time, interval: i64) -> Steps {
+    /// For a check of the time from `start`.
+    pub fn of_check(start: Time, now: Time, interval: i64) -> Steps {
         let divisions = (interval / SCRAPE_INTERVAL).clamp(1, STEPS_PER_INTERVAL_MAX);
-        Steps::new(certain_at.saturating_sub(LEAD), now, interval / divisions)
+        Steps::new(start, now, interval / divisions)
     }
 
     /// The number of the step that is nearest to a time. A query frontend may have shifted the steps.
@@ -236,6 +233,6 @@ mod tests {
     #[test]
     fn a_long_period_has_longer_steps() {
         let steps = Steps::of_check(0, 86_400 * SECOND, 60 * SECOND);
-        assert!(steps.last <= STEPS_MAX && steps.step * steps.last >= 86_460 * SECOND);
+        assert!(steps.last <= STEPS_MAX && steps.step * steps.last >= 86_400 * SECOND);
     }
 }

@@ -60,6 +60,7 @@ pub(super) async fn doubts(
     let mut visited: BTreeSet<(&Name, RuleKey)> = BTreeSet::new();
     let mut readers = vec![Reader::new(context.rules, rule, Some(&[NAME_LABEL, "alertname"].into()))];
     let mut doubts = Vec::new();
+    let mut reads_itself = false;
 
     while let Some(reader) = readers.pop() {
         for (task, rules, key, recorder) in recording_rules(&groups) {
@@ -68,6 +69,7 @@ pub(super) async fn doubts(
                 continue;
             }
 
+            reads_itself |= *task == context.call.task && recorder == rule;
             if *task != context.call.task && !statuses.contains_key(task) {
                 let status = timeout_at(deadline, context.effects.home.rule_status(task)).await;
                 statuses.insert(task, status.ok().flatten());
@@ -82,6 +84,11 @@ pub(super) async fn doubts(
                 readers.push(Reader::new(rules, recorder, reader.own_labels.as_ref()));
             }
         }
+    }
+
+    // A recording rule in a cycle would keep its own doubt alive.
+    if reads_itself {
+        doubts.retain(|doubt| doubt.limit.is_none());
     }
 
     // A doubt without a limit must come first, because it stops the clock of a hold.

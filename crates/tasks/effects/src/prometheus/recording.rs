@@ -2,7 +2,8 @@
 
 use super::confirmation::confirm;
 use super::context::{Context, Queried};
-use super::doubt::{Candidate, Change, holds};
+use super::doubt::{Candidate, Change, Doubt, holds};
+use super::inputs;
 use super::writes::{self, Write, WriteFailure};
 use super::written::{Target, mark_stale};
 use handler::trial::SideEffectKind;
@@ -10,7 +11,7 @@ use model::TagSet;
 use parking_lot::Mutex;
 use pipeline::rule_state::assessment::{Assessment, Hold};
 use pipeline::rule_state::evaluation::{Culprit, Fault};
-use pipeline::rule_state::status::RuleStatus;
+use pipeline::rule_state::status::{GroupStatus, RuleStatus};
 use prometheus_rules::results::{self, ALERTS_FOR_STATE, NAME_LABEL};
 use prometheus_rules::{Rule, RuleKey};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,7 @@ impl<'a> Recorder<'a> {
         key: RuleKey,
         rule: &Rule,
         previous: Option<&RuleStatus>,
+        group: &GroupStatus,
     ) -> (Result<(), Fault>, Assessment) {
         let earlier = previous.and_then(RuleStatus::assessment);
         let (series, queried) = match self.series(rule, previous).await {
@@ -62,10 +64,20 @@ impl<'a> Recorder<'a> {
         };
 
         let mut kept = labels_of(&series);
-        let held = self.hold_lacking_series(key, rule, previous, &queried, &kept).await;
+        let lacking = self.lacking_series(key, rule, &kept);
+
+        // What the inputs lack is missing here too, until this rule has run after their repair.
+        let was_incomplete = earlier.is_some_and(|earlier| !earlier.unwritten.is_empty());
+        let mut doubts = Vec::new();
+        if was_incomplete || !lacking.is_empty() {
+            doubts = inputs::doubts(self.context, rule, group, queried.deadline).await;
+        }
+
+        let held = self.hold(&lacking, rule, previous, &queried, &doubts).await;
         let assessment = Assessment { held, ..queried.assessment };
         kept.extend(assessment.held.keys().cloned());
-        let mut unwritten: Vec<TagSet> = assessment.held.keys().cloned().collect();
+        let of_inputs = doubts.into_iter().flat_map(|doubt| doubt.scope);
+        let mut unwritten: Vec<TagSet> = assessment.held.keys().cloned().chain(of_inputs).collect();
 
         let sample = series.first().map(|(labels, _)| labels.clone());
         if let Err(failure) = self.write(key, series, kept).await {
@@ -82,25 +94,35 @@ impl<'a> Recorder<'a> {
         (self.probe_in_trial().await, Assessment { unwritten: summary(unwritten), ..assessment })
     }
 
-    /// The series that the result lacks only because the store has lost their data. A stale marker would end them on all replicas.
-    async fn hold_lacking_series(
+    /// The series that a result lacks, if that could end alerts and is more than the usual turnover.
+    fn lacking_series(&self, key: RuleKey, rule: &Rule, series: &BTreeSet<TagSet>) -> Vec<TagSet> {
+        let lacking = self.context.effects.written.lacking(&self.context.call.task, key, series);
+        let is_turnover = lacking.len() * TURNOVER_DIVISOR < series.len();
+        if lacking.is_empty() || is_turnover || !self.is_read(rule) { Vec::new() } else { lacking }
+    }
+
+    /// Holds the series that may be lacking only because data are missing. A stale marker would end them on all replicas.
+    async fn hold(
         &self,
-        key: RuleKey,
+        lacking: &[TagSet],
         rule: &Rule,
         previous: Option<&RuleStatus>,
         queried: &Queried,
-        series: &BTreeSet<TagSet>,
+        doubts: &[Doubt],
     ) -> BTreeMap<TagSet, Hold> {
-        let context = self.context;
-        let lacking = context.effects.written.lacking(&context.call.task, key, series);
-        let is_turnover = lacking.len() * TURNOVER_DIVISOR < series.len();
-        if lacking.is_empty() || is_turnover || !self.is_read(rule) {
-            return BTreeMap::new();
+        let slot = self.context.slot;
+        let catch_up = queried.assessment.catch_up.map(|catch_up| Doubt::general(catch_up.after.reason()));
+
+        let mut candidates = Vec::new();
+        for labels in lacking {
+            let mut candidate = Candidate::new(Change::End, (labels, labels), previous, slot);
+            for doubt in doubts.iter().chain(&catch_up) {
+                candidate.consider(doubt, slot);
+            }
+            candidates.push(candidate);
         }
 
-        let candidate = |labels| Candidate::new(Change::End, (labels, labels), previous, context.slot);
-        let mut candidates: Vec<Candidate> = lacking.iter().map(candidate).collect();
-        confirm(context, rule, previous, queried, candidates.iter_mut().collect()).await;
+        confirm(self.context, rule, previous, queried, candidates.iter_mut().collect()).await;
         holds(candidates)
     }
 
@@ -113,7 +135,11 @@ impl<'a> Recorder<'a> {
         let kept = labels_of(&series);
         self.write(RuleKey::ALERTS, series, kept).await.map_err(|failure| failure.fault)?;
 
-        if self.context.recorded.is_empty() { Ok(()) } else { self.context.store.check_read_back().await }
+        if self.context.recorded.is_empty() {
+            return Ok(());
+        }
+        writes::check_replicas(&self.context.store.routes)?;
+        self.context.store.check_read_back().await
     }
 
     async fn series(

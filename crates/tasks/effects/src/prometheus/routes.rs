@@ -35,6 +35,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a member that uses a relay tries its own route again.
 const DIRECT_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Many groups find the same fault of a replica, and must not move the queries back and forth.
+const STAY_MIN: Duration = Duration::from_secs(30);
+
 const FORM: (&str, &str) = ("content-type", http_client::FORM);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,6 +83,15 @@ pub(super) struct Replica {
     pub range_url: Url,
     pub write_url: Option<Url>,
     pub permits: Semaphore,
+    /// Set while its writes fail.
+    pub write_trouble: Mutex<Option<WriteTrouble>>,
+}
+
+#[derive(Clone)]
+pub(super) struct WriteTrouble {
+    /// The latest one.
+    pub fault: Fault,
+    pub since: Instant,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -93,6 +105,8 @@ struct Current {
     /// When the route was chosen, or a direct one was last tried.
     chosen_at: Instant,
     replied_at: Instant,
+    /// When the queries last moved to another replica.
+    switched_at: Option<Instant>,
 }
 
 pub(super) struct Routes {
@@ -101,8 +115,6 @@ pub(super) struct Routes {
     pub replicas: Vec<Replica>,
     pub timeout: Duration,
     pub relays: Mutex<Option<Arc<dyn Relays>>>,
-    /// Why the write that is being repeated has failed.
-    pub last_write_fault: Mutex<Option<Fault>>,
     current: Mutex<Current>,
 }
 
@@ -116,16 +128,13 @@ impl Reply {
 impl Routes {
     pub fn new(store: String, client: StoreClient, replicas: Vec<Replica>, timeout: Duration) -> Routes {
         let now = Instant::now();
-        let current = Mutex::new(Current { route: Route::default(), chosen_at: now, replied_at: now });
-        Routes {
-            store,
-            client,
-            replicas,
-            timeout,
-            relays: Mutex::default(),
-            last_write_fault: Mutex::default(),
-            current,
-        }
+        let current = Mutex::new(Current {
+            route: Route::default(),
+            chosen_at: now,
+            replied_at: now,
+            switched_at: None,
+        });
+        Routes { store, client, replicas, timeout, relays: Mutex::default(), current }
     }
 
     pub fn queried_replica(&self) -> usize {
@@ -133,9 +142,20 @@ impl Routes {
     }
 
     /// Moves the queries to another replica.
-    pub fn switch_to(&self, replica: usize, cause: &Fault) {
+    pub fn switch_to(&self, replica: usize, cause: &str) {
         let route = Route { replica, ..self.current.lock().route };
-        self.adopt(route, &cause.why);
+        self.adopt(route, cause);
+    }
+
+    pub fn has_switched_within(&self, period: Duration) -> bool {
+        self.current.lock().switched_at.is_some_and(|at| at.elapsed() < period)
+    }
+
+    /// Moves the queries to the next replica, unless they have just moved.
+    pub fn leave_replica(&self, cause: &str) {
+        if !self.has_switched_within(STAY_MIN) {
+            self.switch_to((self.queried_replica() + 1) % self.replicas.len(), cause);
+        }
     }
 
     /// Tries the routes in turn, until `read` accepts a reply or blames the rule. The error is that of the first route.
@@ -215,6 +235,9 @@ impl Routes {
                 cause,
                 "queries take another route to the store"
             );
+            if current.route.replica != route.replica {
+                current.switched_at = Some(Instant::now());
+            }
             current.route = route;
             current.chosen_at = Instant::now();
         }

@@ -110,6 +110,7 @@ impl Store {
                     .map(|url| parse("remote-write-url", url))
                     .transpose()?,
                 permits: Semaphore::new(settings.concurrency),
+                write_trouble: Mutex::default(),
             });
         }
 

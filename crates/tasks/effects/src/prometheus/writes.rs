@@ -1,7 +1,7 @@
 //! Writes samples to all replicas of a store. A failed request is repeated, and a refused series costs only itself.
 
 use super::remote_write;
-use super::routes::{Endpoint, Request, Routes};
+use super::routes::{Endpoint, Request, Routes, WriteTrouble};
 use limits::Backoff;
 use model::{TagSet, Time};
 use pipeline::rule_state::evaluation::{Culprit, Fault};
@@ -16,6 +16,9 @@ const SAMPLES_PER_REQUEST: usize = 2000;
 
 /// How often the refused requests of one write are halved. One series among 2,000 takes 11 splits.
 const SPLITS_MAX: usize = 256;
+
+/// The restart of one replica is no trouble.
+const REPLICA_OUTAGE_MAX: Duration = Duration::from_secs(180);
 
 const RETRY: Backoff = Backoff::millis(100, 5000);
 
@@ -58,12 +61,12 @@ impl Write {
             match timeout_at(deadline, attempt).await {
                 Ok(Ok(Ok(()))) => {
                     if let Some(failure) = first_failure {
-                        routes.switch_to(replica, &failure.fault);
+                        routes.switch_to(replica, &failure.fault.why);
                     }
                     return Ok(());
                 }
                 Ok(Ok(Err(failure))) => first_failure = first_failure.or(Some(failure)),
-                _ => first_failure = first_failure.or_else(|| Some(write.unfinished(routes))),
+                _ => first_failure = first_failure.or_else(|| Some(write.unfinished(routes, replica))),
             }
 
             // Refused samples are no reason to query another replica.
@@ -74,8 +77,8 @@ impl Write {
         first_failure.map_or(Ok(()), Err)
     }
 
-    fn unfinished(&self, routes: &Routes) -> WriteFailure {
-        let fault = routes.last_write_fault.lock().clone();
+    fn unfinished(&self, routes: &Routes, replica: usize) -> WriteFailure {
+        let fault = routes.replicas[replica].write_trouble.lock().clone().map(|trouble| trouble.fault);
         let fault = fault.unwrap_or_else(|| Fault::of_store("remote write: the store is slow to respond"));
         WriteFailure { fault, unwritten: labels(&self.series).collect() }
     }
@@ -122,6 +125,23 @@ fn labels(series: &[(TagSet, f64)]) -> impl Iterator<Item = TagSet> {
     series.iter().map(|(labels, _)| labels.clone())
 }
 
+/// Fails if one of several replicas has long refused all writes. It could not take over the alerts on recorded series.
+pub(super) fn check_replicas(routes: &Routes) -> Result<(), Fault> {
+    for (at, replica) in routes.replicas.iter().enumerate() {
+        let trouble = replica.write_trouble.lock().clone();
+        if let Some(trouble) = trouble.filter(|trouble| trouble.since.elapsed() > REPLICA_OUTAGE_MAX)
+            && routes.replicas.len() > 1
+        {
+            return Err(Fault::of_store(format!(
+                "replica {} gets no recorded samples: {}",
+                at + 1,
+                trouble.fault.why
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Sends a request without samples, which shows whether the store accepts writes.
 pub(super) async fn probe(routes: &Routes) -> Result<(), Fault> {
     for replica in writable_replicas(routes) {
@@ -138,11 +158,12 @@ async fn send_samples(
     deadline: Instant,
 ) -> Result<(), Fault> {
     let request = Request { endpoint: Endpoint::Write, body: remote_write::encode(time, series).into() };
+    let trouble = &routes.replicas[replica].write_trouble;
     let mut backoff = RETRY;
     loop {
         let (status, why) = match routes.in_time(routes.send_to(replica, &request)).await {
             Ok(reply) if reply.status.is_success() => {
-                routes.last_write_fault.lock().take();
+                trouble.lock().take();
                 return Ok(());
             }
             Ok(reply) => {
@@ -160,12 +181,14 @@ async fn send_samples(
         }
 
         let fault = Fault::of_store(why);
+        let since = trouble.lock().as_ref().map_or_else(Instant::now, |trouble| trouble.since);
+        *trouble.lock() = Some(WriteTrouble { fault: fault.clone(), since });
+
         let delay = backoff.fail();
         let is_transient = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
         if !is_transient || Instant::now() + delay > deadline {
             return Err(fault);
         }
-        *routes.last_write_fault.lock() = Some(fault);
         sleep(delay).await;
     }
 }
