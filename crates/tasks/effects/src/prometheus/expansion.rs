@@ -19,7 +19,7 @@ const QUERY_ROUNDS_MAX: usize = 16;
 /// For how long the queries of one rule's templates may delay its alerts.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// Expanding the templates for more series takes milliseconds.
+/// Making the alerts of more series takes milliseconds. A template can take seconds even for one.
 const LARGE_RESULT: usize = 100;
 
 /// It does not quote the store, because a label that changes with each error would be a new alert each time.
@@ -44,11 +44,13 @@ pub(super) async fn expand(
     let mut queries =
         Queries { deadline: Instant::now() + QUERY_TIME_MAX, count: 0, series: 0, has_failed: false };
     let mut results_so_far = context.for_templates();
+    let mut texts =
+        rule.annotations.values().chain(rule.labels.values()).chain(context.group().labels.values());
+    let is_long = samples.len() > LARGE_RESULT || texts.any(|text| text.contains("{{"));
+
     let mut round = 0;
     let instances = loop {
-        let instances = compute(samples.len() > LARGE_RESULT, || {
-            results::alerts(context.group(), rule, samples, &results_so_far)
-        });
+        let instances = compute(is_long, || results::alerts(context.group(), rule, samples, &results_so_far));
         let missing = results_so_far.take_missing_queries();
         round += 1;
         if missing.is_empty() || round == QUERY_ROUNDS_MAX {
