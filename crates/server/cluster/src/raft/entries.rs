@@ -22,6 +22,9 @@ use super::record::{self, Parts};
 use super::types::{Entry, LogId, Payload, Types, Vote, from_log_id, to_log_id};
 use raft_log::EntryId;
 
+/// With flushes of this length, a purge does not wait for the disk.
+pub(super) const SLOW_FLUSH: Duration = Duration::from_millis(100);
+
 /// Entries of one read for replication or for the machine, in bytes.
 const READ_BYTES_MAX: usize = 2 << 20;
 const READ_ENTRIES_MAX: u64 = 1024;
@@ -146,6 +149,8 @@ struct Inner {
     committed: Option<EntryId>,
     /// Saves the commit mark in the background, and removes itself when that is up to date.
     mark_writer: Option<JoinHandle<()>>,
+    /// Removes purged entries in the background.
+    purger: Option<JoinHandle<io::Result<()>>>,
     written: Option<store::Position>,
     recent: Recent,
 }
@@ -224,6 +229,9 @@ impl Entries {
 
     /// Saves the commit mark of a group that has stopped. No deferred write follows, so the mark can then be deleted.
     pub(crate) async fn save_committed_now(&self) -> Result<(), Error> {
+        // A failed purge was logged, and leaves only entries that the next one removes.
+        let _ = self.finish_purge().await;
+
         let mark_writer = self.shared.inner.lock().mark_writer.take();
         if let Some(mark_writer) = mark_writer {
             // If it was cancelled, the write below replaces it.
@@ -232,6 +240,24 @@ impl Entries {
 
         let committed = self.shared.inner.lock().committed;
         committed.map_or(Ok(()), |id| self.shared.marks.save_committed(id))
+    }
+
+    async fn remove_entries(self, upto: EntryId) -> io::Result<()> {
+        self.blocking("purge the log", move |shared| {
+            shared.marks.save_purged(upto)?;
+            shared.log.purge(shared.group, upto.index)?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Waits for a purge in the background, whose mark must not overwrite a later one.
+    async fn finish_purge(&self) -> io::Result<()> {
+        let purger = self.shared.inner.lock().purger.take();
+        match purger {
+            Some(purger) => purger.await?,
+            None => Ok(()),
+        }
     }
 
     pub(super) fn fault(&self, doing: &str, error: impl std::fmt::Display) -> io::Error {
@@ -540,12 +566,17 @@ impl RaftLogStorage<Types> for Entries {
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         let id = from_log_id(upto);
-        self.blocking("purge the log", move |shared| {
-            shared.marks.save_purged(id)?;
-            shared.log.purge(shared.group, id.index)?;
-            Ok(())
-        })
-        .await?;
+        self.finish_purge().await?;
+
+        // openraft handles no heartbeat while it waits here, so a slow flush of the mark would cost the leader its lease. After a
+        // snapshot, the next append needs the purge.
+        let keeps_entries = self.shared.inner.lock().last.is_some_and(|last| id.index < last.index);
+        let removal = self.clone().remove_entries(id);
+        if keeps_entries && self.shared.log.flushes().latest() >= SLOW_FLUSH {
+            self.shared.inner.lock().purger = Some(tokio::spawn(removal));
+        } else {
+            removal.await?;
+        }
 
         let mut inner = self.shared.inner.lock();
         inner.purged = inner.purged.max(Some(id));

@@ -5,8 +5,8 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryStreamExt};
 use openraft::StorageError;
 use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use test_support::until;
 
 use super::apply::Applier;
-use super::entries::{Entries, Fault};
+use super::entries::{Entries, Fault, SLOW_FLUSH};
 use super::machine::{Machine, SnapshotSource};
 use super::marks::Marks;
 use super::prefetch::Restorer;
@@ -111,6 +111,30 @@ impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
 #[tokio::test]
 async fn openrafts_suite_passes() {
     Suite::test_all(Builder).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_purge_does_not_wait_for_a_slow_disk() {
+    let dir = temporary_dir();
+    let (log, state) = open(&dir);
+    let marks = Marks::new(state.clone(), GROUP);
+    let mut entries = Entries::open(log.clone(), marks.clone(), GROUP, Fault::default()).unwrap();
+    let id = |index| EntryId { term: 1, index };
+
+    log.flushes().set_hung(true);
+    state.flushes().set_hung(true);
+    entries.append((0..5).map(|index| entry(id(index), Payload::Blank)), IOFlushed::noop()).await.unwrap();
+    until("a slow flush", || log.flushes().latest() >= SLOW_FLUSH).await;
+
+    // It is complete when first polled, and the entries stay until their mark is durable.
+    let purge = entries.purge(to_log_id(id(2))).now_or_never();
+    let first_meanwhile = log.bounds(GROUP).first;
+    log.flushes().set_hung(false);
+    state.flushes().set_hung(false);
+    assert!(matches!(purge, Some(Ok(()))) && first_meanwhile == Some(0));
+
+    entries.save_committed_now().await.unwrap();
+    assert_eq!((marks.purged().unwrap(), log.bounds(GROUP).first), (Some(id(2)), Some(3)));
 }
 
 #[test]
