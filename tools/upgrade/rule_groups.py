@@ -6,6 +6,7 @@ The hash of the group's name puts its evaluations at 39 minutes past each hour, 
     evaluation   0:39   1:39          2:39   3:39
 """
 
+from datetime import datetime, timedelta
 from typing import Any
 
 FILE = "fleet"
@@ -39,3 +40,16 @@ def instant_result(expression: str, time: str) -> object:
     hour = int(time[11:13])
     series = [{"metric": {"host": "a"}, "value": [0, str(hour)]}] if hour in HOURS.get(expression, ()) else []
     return {"status": "success", "data": {"resultType": "vector", "result": series}}
+
+
+def range_result(expression: str, start: str, end: str, step: str) -> object:
+    """The response to a range query, with the values of `instant_result`. The step is in seconds."""
+    time, last = datetime.fromisoformat(start), datetime.fromisoformat(end)
+    values = []
+    while time <= last:
+        if time.date() == last.date() and time.hour in HOURS.get(expression, ()):
+            values.append([time.timestamp(), str(time.hour)])
+        time += timedelta(seconds=float(step))
+
+    series = [{"metric": {"host": "a"}, "values": values}] if values else []
+    return {"status": "success", "data": {"resultType": "matrix", "result": series}}

@@ -83,6 +83,9 @@ class Services(ThreadingHTTPServer):
         if path == f"{rule_groups.PATH}/api/v1/query":
             form = parse_qs(body)
             return 200, rule_groups.instant_result(form["query"][0], form["time"][0])
+        if path == f"{rule_groups.PATH}/api/v1/query_range":
+            form = parse_qs(body)
+            return 200, rule_groups.range_result(*(form[name][0] for name in ("query", "start", "end", "step")))
         if path == f"{rule_groups.PATH}/api/v1/write":
             return 204, ""
         if path == "/thresholds":
