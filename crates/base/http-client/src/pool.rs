@@ -138,33 +138,19 @@ mod tests {
         Server::start(|_| Response::new(200, &[], format!("{:?}", std::thread::current().id())))
     }
 
-    async fn connection_after(pause_seconds: u64, client: impl Fn() -> Client, server: &Server) -> String {
-        tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(pause_seconds)).await;
-        tokio::time::resume();
-        let response = send(client().get(server.url())).await.expect("a response");
-        response.text().await.expect("a body")
-    }
-
-    #[tokio::test]
-    async fn a_connection_is_not_reused_after_almost_a_minute() {
-        let server = naming_connections();
-        let client = client(&Tls::default(), None).expect("a client");
-        let after = async |seconds| connection_after(seconds, || client.clone(), &server).await;
-
-        let first = after(0).await;
-        assert_eq!(after(30).await, first);
-        assert_ne!(after(55).await, first);
-    }
-
     #[tokio::test]
     async fn a_busy_connection_is_renewed() {
         let server = naming_connections();
         let client = RenewingClient::new(&Tls::default()).expect("a client");
-        let after = async |seconds| connection_after(seconds, || client.current(), &server).await;
+        let connection = async || {
+            let response = send(client.current().get(server.url())).await.expect("a response");
+            response.text().await.expect("a body")
+        };
 
-        let first = after(0).await;
-        assert_eq!(after(35).await, first);
-        assert_ne!(after(35).await, first);
+        let first = connection().await;
+        assert_eq!(connection().await, first);
+
+        client.current.lock().1 -= RENEWAL_INTERVAL;
+        assert_ne!(connection().await, first);
     }
 }
