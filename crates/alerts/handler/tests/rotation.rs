@@ -205,7 +205,8 @@ impl Peers for OtherMember {
 #[tokio::test]
 async fn the_member_that_has_the_file_delivers_for_the_others() {
     let receiver = accepting(&["new"]);
-    let (mut member, other) = (Member::with_token(&receiver), Member::with_token(&receiver));
+    let mut member = Member::with_token(&receiver);
+    let other = Member::with_token(&receiver);
     member.rig.deliverer.set_peers(Arc::new(OtherMember(other.rig.deliverer.clone())));
     member.remove_file();
     other.rotate("new");

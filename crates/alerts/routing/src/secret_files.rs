@@ -48,7 +48,8 @@ pub fn of_hidden_secrets(given: &Value, stored: &Value) -> SecretFiles {
     let mut kept = SecretFiles::new();
     for Placeholder { path, origin } in hidden_secrets(given, stored) {
         let Some(origin) = origin else { continue };
-        let (new, old) = (pointer(&path), pointer(&origin));
+        let new = pointer(&path);
+        let old = pointer(&origin);
         for (place, file) in &stored_files {
             // The secrets of a header are a list, and each item has its own file.
             let item = place.strip_prefix(&old).filter(|item| item.is_empty() || item.starts_with('/'));
@@ -57,7 +58,8 @@ pub fn of_hidden_secrets(given: &Value, stored: &Value) -> SecretFiles {
 
         for key in COMPANIONS {
             let beside = |path: &[String]| format!("{}/{key}", pointer(&path[..path.len() - 1]));
-            let (new, old) = (beside(&path), beside(&origin));
+            let new = beside(&path);
+            let old = beside(&origin);
             if let Some(file) = stored_files.get(&old)
                 && given.pointer(&new) == stored.pointer(&old)
             {

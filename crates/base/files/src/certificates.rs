@@ -15,7 +15,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A value that is loaded from files, such as a TLS configuration, and reloaded when they change.
 pub struct Reloader<T, E> {
-    /// Who uses the files, for the log.
+    /// The name of the component in log messages.
     user: &'static str,
     check_interval: Duration,
     files: Vec<PathBuf>,

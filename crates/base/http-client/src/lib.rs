@@ -58,7 +58,7 @@ pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, Settin
 }
 
 /// Makes a client that notices early when a server becomes [unreachable](reachability), even on an open connection.
-/// It refuses link-local addresses, provided that its requests are sent with [`send_to_receiver`].
+/// The client refuses link-local addresses, provided that its requests are sent with [`send_to_receiver`].
 pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
     let redirects = if connection.ignores_redirects { Policy::none() } else { redirects(Target::Receiver) };
     let tls = connection.tls.config_for(connection.versions)?;

@@ -43,7 +43,7 @@ pub(crate) fn parse(source: &str, name: &str, functions: Functions) -> Parse<Vec
 struct Scope {
     /// The distinct variables, in the order of their first declarations.
     vars: Vec<String>,
-    /// The same names, for lookup.
+    /// An index of `vars`.
     names: BTreeSet<String>,
     ranges: usize,
 }

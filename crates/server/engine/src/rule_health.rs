@@ -16,10 +16,10 @@ const SECOND: i64 = 1_000_000_000;
 const SLOW_MIN: i64 = 60 * SECOND;
 
 pub enum RuleHealth<'a> {
-    /// It has not been evaluated, or its member has not responded.
+    /// The rule has not been evaluated, or its member has not responded.
     Unknown,
     Ok,
-    /// Its last result counts, but doubt holds some alerts. The text says which, and why.
+    /// The last result counts, but doubt holds some alerts. The text says which, and why.
     Holding(&'a str),
     /// `is_lasting` if it has had no result for more than one evaluation. One failure is no outage.
     Failing {

@@ -176,7 +176,7 @@ fn sorted(mut urls: Vec<String>) -> Vec<String> {
 }
 
 impl Subscription {
-    /// Its database and retention policy.
+    /// The database and retention policy.
     fn place(&self) -> (&str, &str) {
         (&self.database, &self.retention_policy)
     }

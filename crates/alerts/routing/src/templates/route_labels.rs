@@ -20,7 +20,7 @@ pub struct LabelTemplates(Arc<BTreeMap<Arc<str>, Arc<Label>>>);
 #[derive(Debug)]
 struct Label {
     template: Template,
-    /// Its place in the file.
+    /// The label's place in the file.
     path: Vec<String>,
 }
 

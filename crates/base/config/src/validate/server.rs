@@ -172,7 +172,8 @@ fn store_credentials(store: &Prometheus, key: &dyn Fn(&str) -> String, checks: &
 }
 
 fn store_urls(store: &Prometheus, key: &dyn Fn(&str) -> String, checks: &mut Checks) {
-    let (urls, write_urls) = (&store.url.0, &store.remote_write_url.0);
+    let urls = &store.url.0;
+    let write_urls = &store.remote_write_url.0;
     checks.filled(&key("url"), urls.first().map_or("", String::as_str));
     for url in urls {
         optional_http_url(&key("url"), url, checks);

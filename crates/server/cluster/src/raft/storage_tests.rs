@@ -126,7 +126,7 @@ async fn a_purge_does_not_wait_for_a_slow_disk() {
     entries.append((0..5).map(|index| entry(id(index), Payload::Blank)), IOFlushed::noop()).await.unwrap();
     until("a slow flush", || log.flushes().latest() >= SLOW_FLUSH).await;
 
-    // It is complete when first polled, and the entries stay until their mark is durable.
+    // The purge is complete when first polled, and the entries stay until their mark is durable.
     let purge = entries.purge(to_log_id(id(2))).now_or_never();
     let first_meanwhile = log.bounds(GROUP).first;
     log.flushes().set_hung(false);
