@@ -1,6 +1,8 @@
 //! Prometheus rule files in real servers. The store is a fake whose results the tests set, or a real Prometheus.
 
+mod clock;
 mod doubt;
+mod edits;
 mod fake_store;
 mod prometheus;
 mod requests;

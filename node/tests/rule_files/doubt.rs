@@ -1,6 +1,6 @@
 //! Doubt about a result holds a recovery, and never a page.
 
-use super::fake_store::QueryFault;
+use super::fake_store::{QueryFault, WriteFault};
 use super::{HOSTS, Setup};
 use serde_json::json;
 
@@ -111,4 +111,54 @@ fn a_series_that_ends_in_a_healthy_store_is_reported_as_absent() {
     setup.pager.expect("Gone ", "F");
     setup.store.set("heartbeat", &[("db1", 1.0)]);
     setup.pager.expect("Gone ", "FR");
+}
+
+#[test]
+fn doubt_passes_through_a_chain_of_recording_rules() {
+    let setup = Setup::start("", &[]);
+    let second =
+        "  - {name: second, interval: 200ms, rules: [{record: 'host:busy', expr: 'host:load > 1'}]}\n";
+    let reader = "  - {name: reader, interval: 200ms, rules: [{alert: Far, expr: 'host:busy > 0'}]}\n";
+    setup.store.set("load", &[("db1", 2.0)]);
+    setup.apply(&format!("{HOSTS}{RECORDING}{second}{reader}"), &[]);
+    setup.pager.expect("Far db1", "F");
+
+    setup.store.set_write_fault(Some(WriteFault::Refusing("host:load")));
+    setup.store.await_evaluations("load", 3);
+    setup.store.expire("host:load");
+    setup.store.await_evaluations("host:load > 1", 3);
+    setup.store.expire("host:busy");
+    setup.await_held_recoveries("Far");
+
+    setup.store.set_write_fault(None);
+    setup.store.await_evaluations("host:busy > 0", 10);
+    assert_eq!(setup.pager.stories()["Far db1"], "F");
+
+    setup.store.set("load", &[("db1", 0.0)]);
+    setup.pager.expect("Far db1", "FR");
+}
+
+#[test]
+fn samples_that_arrive_minutes_late_do_not_hold_a_recovery() {
+    let setup = Setup::start("", &[]);
+    setup.store.set_history("disk_used > 90", &[("db1", 95.5)]);
+    setup.pager.expect("DiskFull db1", "F");
+
+    setup.store.set_late("disk_used > 90", 120_000, &[]);
+    setup.pager.expect("DiskFull db1", "FR");
+}
+
+/// Missing data can make this expression true, so a new alert needs the store's confirmation.
+#[test]
+fn an_alert_whose_value_is_a_label_pages_for_each_value() {
+    let setup = Setup::start("", &[]);
+    let expr = "sum(up) < 3";
+    let rule = format!("      - {{alert: Few, expr: '{expr}', labels: {{host: '{{{{ $value }}}}'}}}}\n");
+    setup.store.set_history(expr, &[("all", 2.0)]);
+    setup.apply(&format!("{HOSTS}{rule}"), &[]);
+    setup.pager.expect("Few 2", "F");
+
+    setup.store.set(expr, &[("all", 1.0)]);
+    setup.pager.expect("Few 1", "F");
+    setup.pager.expect("Few 2", "FR");
 }

@@ -218,6 +218,11 @@ impl FakeStore {
         self.state().data.define(expr, Millis::MIN, of_hosts(series));
     }
 
+    /// Like [`Self::set`], as after samples that have arrived so late. They replace the results since then.
+    pub fn set_late(&self, expr: &str, delay: Millis, series: &[(&str, f64)]) {
+        self.state().data.define(expr, now() - delay, of_hosts(series));
+    }
+
     /// Ends the recorded series that match a selector until they are written again, as five minutes without samples do.
     pub fn expire(&self, selector: &str) {
         self.state().data.expire(selector, next_time());

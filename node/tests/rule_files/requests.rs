@@ -52,7 +52,7 @@ fn a_write_is_retried_after_503_and_429() {
     }
 }
 
-/// They outnumber the default `concurrency`, and the default `timeout` is longer than a test waits.
+/// The hanging groups outnumber the default `concurrency`, and the default `timeout` is longer than a test waits.
 #[test]
 fn hanging_groups_do_not_delay_a_fast_rule() {
     let setup = Setup::start("", &[]);
@@ -94,4 +94,27 @@ fn a_member_that_cannot_reach_the_store_still_pages() {
             pager.expect(&format!("G{group} db1"), story);
         }
     }
+}
+
+#[test]
+fn queries_leave_a_replica_that_has_lost_its_data() {
+    let replicas = [FakeStore::start(), FakeStore::start()];
+    let site = Site::new();
+    let urls = replicas.each_ref().map(FakeStore::url);
+    site.configure(&format!("[[influxdb]]\nenabled = false\n[[prometheus]]\nurl = {urls:?}\n"));
+    let _server = site.start();
+    let pager = Pager::start();
+    pager.connect(&site);
+    site.kapacitor(&["rules", "apply", &site.save("node.yml", HOSTS)]);
+
+    for replica in &replicas {
+        replica.set("disk_used", &[("db1", 95.0)]);
+    }
+    pager.expect("DiskFull db1", "F");
+
+    // The first replica keeps responding, with empty results.
+    replicas[0].wipe();
+    replicas[1].set("disk_used", &[("db1", 95.0), ("db2", 95.0)]);
+    pager.expect("DiskFull db2", "F");
+    assert_eq!(pager.stories()["DiskFull db1"], "F");
 }

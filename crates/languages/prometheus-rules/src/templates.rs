@@ -71,7 +71,7 @@ enum Text<'a> {
 }
 
 /// Whether a text expands to itself.
-pub(crate) fn is_plain(text: &str) -> bool {
+pub fn is_plain(text: &str) -> bool {
     !text.contains("{{")
 }
 

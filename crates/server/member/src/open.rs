@@ -174,6 +174,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         running_tasks,
         level_of_severity,
         has_version_6,
+        clock: options.clock.wall.clone(),
         is_isolated,
         gate,
         stopping: stopping.subscribe(),

@@ -35,6 +35,7 @@ pub struct Home {
     /// The level that the routing tree gives to a value of the label `severity`.
     pub level_of_severity: Box<dyn Fn(&str) -> model::Level + Send + Sync>,
     pub has_version_6: Box<dyn Fn() -> bool + Send + Sync>,
+    pub clock: shard::clock::WallClock,
     /// The server is the copy with which a member continues without quorum.
     pub is_isolated: bool,
     pub gate: Arc<handler::trial::Gate>,

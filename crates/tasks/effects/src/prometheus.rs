@@ -2,6 +2,7 @@
 
 mod alerting;
 mod client;
+mod clock;
 mod confirmation;
 mod context;
 mod doubt;

@@ -8,6 +8,8 @@ use std::sync::LazyLock;
 /// A Unix time or a duration, in milliseconds.
 pub type Millis = i64;
 
+const LOOKBACK: Millis = 300_000;
+
 pub type Labels = BTreeMap<String, String>;
 
 /// The values of each series at the times of a query. Every series has at least one.
@@ -50,6 +52,7 @@ impl Data {
     pub fn define(&mut self, expr: &str, time: Millis, series: Vec<(Labels, f64)>) {
         let timelines = self.defined.entry(expr.to_owned()).or_default();
         for timeline in timelines.values_mut() {
+            timeline.retain(|changed, _| *changed < time);
             timeline.insert(time, None);
         }
         for (labels, value) in series {
@@ -110,7 +113,8 @@ impl Data {
         visible: Visible,
         value_at: fn(&Timeline, Millis) -> Option<f64>,
     ) -> Matrix {
-        let has_data = |time: &Millis| !self.blanks.iter().any(|blank| blank.contains(time));
+        let end = super::now() + LOOKBACK;
+        let has_data = |time: &Millis| *time < end && !self.blanks.iter().any(|blank| blank.contains(time));
         let times: Vec<Millis> = times.iter().copied().filter(has_data).collect();
 
         let mut matrix = Matrix::new();

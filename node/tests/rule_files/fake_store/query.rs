@@ -34,7 +34,8 @@ impl Query {
             steps(&parameters)?
         };
         let is_strict = parameters.get("partial_response").is_some_and(|value| value == "false");
-        Some(Query { expr: parameters.get("query")?.clone(), times, is_instant, is_strict })
+        let expr = parameters.get("query").filter(|expr| !expr.is_empty())?.clone();
+        Some(Query { expr, times, is_instant, is_strict })
     }
 
     pub fn respond(&self, matrix: &Matrix, warning: Option<&str>) -> Response {
@@ -61,7 +62,8 @@ impl Query {
 }
 
 pub fn error(status: u16, why: &str) -> Response {
-    Response::new(status, &[], json!({"status": "error", "error": why}).to_string())
+    let date = jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
+    Response::new(status, &[("Date", &date)], json!({"status": "error", "error": why}).to_string())
 }
 
 fn steps(parameters: &BTreeMap<&str, String>) -> Option<Vec<Millis>> {

@@ -4,6 +4,7 @@ use super::evidence::{Candidate, Succession};
 use catalog::Catalog;
 use model::Name;
 use pipeline::Task;
+use pipeline::rule_state::assessment::DOUBT_MAX;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -38,9 +39,11 @@ impl Delays {
     /// `None` if it never ends, because a `grace` of zero keeps the alerts of scripts.
     pub fn of(&self, candidate: &Candidate, grace: Duration) -> Option<Duration> {
         if let Some(rule) = &candidate.rule {
+            let usual = self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS);
             return Some(match rule.succession {
                 Succession::Recovered(keep_firing_for) => keep_firing_for,
-                _ => self.interval(&candidate.orphan.key.task).saturating_mul(RULE_INTERVALS),
+                Succession::Doubted => usual.max(duration(DOUBT_MAX)),
+                _ => usual,
             });
         }
 

@@ -6,7 +6,7 @@ use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
 use catalog::Catalog;
-use model::{Name, TagSet};
+use model::{Name, TagSet, Time};
 use pipeline::Task;
 use pipeline::node::ExpiringAlert;
 use pipeline::nodes::alert::GROUP_EXPIRED;
@@ -35,6 +35,8 @@ pub struct RuleAlert {
     /// Of the rule.
     pub name: Name,
     pub tags: TagSet,
+    /// The time of a result that has had the alert.
+    pub seen_at: Time,
     pub succession: Succession,
 }
 
@@ -43,6 +45,8 @@ pub struct RuleAlert {
 pub enum Succession {
     /// The grace period runs.
     None,
+    /// A rule with the same name lacks the alert, but the store may have lost its data. The grace period is longer.
+    Doubted,
     /// A successor has had the alert, and its latest result lacks it. The alert ends after this `keep_firing_for`.
     Recovered(Duration),
     /// The grace period runs, in which the successor's own alert reaches the topics.
@@ -142,6 +146,7 @@ impl<'a> Evidence<'a> {
                 let rule = alert.source.is_rule().then(|| RuleAlert {
                     name: alert.source.measurement.clone(),
                     tags: alert.tags.clone(),
+                    seen_at: alert.state.time,
                     succession: Succession::None,
                 });
                 let expired = if rule.is_some() { "its rule no longer yields it" } else { GROUP_EXPIRED };

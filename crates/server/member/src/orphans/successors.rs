@@ -1,21 +1,32 @@
 //! A Prometheus rule that has moved, or whose alerts have other IDs now, is pending again. Its old alerts last until it fires
 //! or until its results lack them.
 
-use super::evidence::{Candidate, Succession};
+use super::evidence::{Candidate, RuleAlert, Succession};
 use crate::host::Host;
 use crate::host::queries::GetRuleGroups;
 use crate::membership::Membership;
 use crate::rule_groups;
 use alerting::AlertKey;
+use effects::prometheus::Store;
 use futures::future::join_all;
-use model::{Name, TagSet};
-use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus};
+use model::{Name, TagSet, Time};
+use pipeline::rule_state::assessment::DOUBT_MAX;
+use pipeline::rule_state::evaluation::Culprit;
+use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use prometheus_rules::RuleKey;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
+
+/// A slow store must not delay the orphans of other tasks.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running rule: its group's task, and its key.
 type RuleId = (Name, RuleKey);
+
+/// By the task of their group.
+type Statuses = BTreeMap<Name, GroupStatus>;
 
 /// The rules whose results have had the labels of a candidate.
 #[derive(Default)]
@@ -27,21 +38,66 @@ struct Namesake {
     /// The labels that its alerts have, unless their series override an external one.
     labels: TagSet,
     keep_firing_for: Duration,
+    expr: String,
+    /// With the group's query offset.
+    store: Option<(Arc<Store>, i64)>,
 }
 
-impl Namesake {
-    /// What this rule means for an alert. `is_successor` if its results have had the alert's labels.
-    fn succession(&self, status: Option<&RuleStatus>, tags: &TagSet, is_successor: bool) -> Succession {
-        let may_yield = is_successor || self.labels.iter().all(|(name, value)| tags.get(name) == Some(value));
-        if !may_yield {
+/// What is known about a [`Namesake`] in one search.
+struct Standing<'a> {
+    namesake: &'a Namesake,
+    status: Option<&'a RuleStatus>,
+    /// The store has no data for the rule from a time at which the candidates were firing. A new rule cannot notice such a
+    /// loss itself, because it has no earlier results.
+    lacks_inputs: bool,
+}
+
+impl<'a> Standing<'a> {
+    async fn of(namesake: &'a Namesake, statuses: &'a Statuses, firing_at: Time) -> Standing<'a> {
+        let (group, key) = &namesake.id;
+        let status = statuses.get(group).and_then(|status| status.rules.get(key));
+
+        let mut lacks_inputs = false;
+        if let Some((store, offset)) = &namesake.store
+            && status.is_some_and(RuleStatus::is_current)
+        {
+            let query = store.lacks_inputs(&namesake.expr, firing_at.saturating_sub(*offset));
+            lacks_inputs = timeout(QUERY_TIMEOUT, query).await.unwrap_or(true);
+        }
+        Standing { namesake, status, lacks_inputs }
+    }
+
+    /// The rule's alert for the series of a candidate. In the candidate's own group, an edit may have changed its labels.
+    fn counterpart(&self, key: &AlertKey, tags: &TagSet) -> Option<&'a TrackedAlert> {
+        let alerts = &self.status?.alerts;
+        let relabeled = || TagSet::new(tags.iter().chain(self.namesake.labels.iter()));
+        alerts.get(tags).or_else(|| alerts.get(&relabeled()).filter(|_| self.is_in_group_of(key)))
+    }
+
+    fn is_in_group_of(&self, key: &AlertKey) -> bool {
+        let (group, _) = &self.namesake.id;
+        *group == key.task
+    }
+
+    fn may_yield(&self, key: &AlertKey, tags: &TagSet) -> bool {
+        let has_labels = self.namesake.labels.iter().all(|(name, value)| tags.get(name) == Some(value));
+        let failure = self.status.and_then(|rule| rule.failure.as_ref());
+        let is_broken = failure.is_some_and(|failure| failure.fault.culprit == Culprit::Rule);
+        has_labels || (self.is_in_group_of(key) && !is_broken)
+    }
+
+    /// What this rule means for an alert. `is_successor` if its results have had a counterpart.
+    fn succession(&self, key: &AlertKey, tags: &TagSet, is_successor: bool) -> Succession {
+        if !is_successor && !self.may_yield(key, tags) {
             return Succession::None;
         }
 
-        match status.and_then(|rule| rule.alerts.get(tags)) {
+        match self.counterpart(key, tags) {
             Some(alert) if alert.state == AlertState::Firing => Succession::Firing,
             Some(alert) if alert.absent_since.is_none() => Succession::Awaited,
-            _ if !status.is_some_and(RuleStatus::is_current) => Succession::Awaited,
-            _ if is_successor => Succession::Recovered(self.keep_firing_for),
+            _ if !self.status.is_some_and(RuleStatus::is_current) => Succession::Awaited,
+            _ if is_successor => Succession::Recovered(self.namesake.keep_firing_for),
+            _ if self.lacks_inputs => Succession::Doubted,
             _ => Succession::None,
         }
     }
@@ -54,22 +110,39 @@ impl Successors {
         let groups = namesakes.values().flatten().map(|Namesake { id: (group, _), .. }| group).collect();
         let statuses = statuses(host, membership, groups).await;
 
+        let times = firing_times(candidates, host.options.clock.wall());
+        let standings = namesakes.iter().map(async |(name, namesakes)| {
+            let standings = namesakes.iter().map(|namesake| Standing::of(namesake, &statuses, times[name]));
+            (name, join_all(standings).await)
+        });
+        let standings: BTreeMap<&Name, Vec<Standing<'_>>> = join_all(standings).await.into_iter().collect();
+
         let known = std::mem::take(&mut self.0);
         for Candidate { orphan, rule, .. } in candidates {
-            let Some(alert) = rule else { continue };
-            for namesake in namesakes.get(&alert.name).into_iter().flatten() {
-                let (group, key) = &namesake.id;
-                let status = statuses.get(group).and_then(|status| status.rules.get(key));
-                let pair = (orphan.key.clone(), namesake.id.clone());
-                let is_successor =
-                    known.contains(&pair) || status.is_some_and(|rule| rule.alerts.contains_key(&alert.tags));
+            let Some(RuleAlert { name, tags, succession, .. }) = rule else { continue };
+            for standing in &standings[name] {
+                let pair = (orphan.key.clone(), standing.namesake.id.clone());
+                let is_successor = known.contains(&pair) || standing.counterpart(&orphan.key, tags).is_some();
 
-                alert.succession =
-                    alert.succession.max(namesake.succession(status, &alert.tags, is_successor));
+                *succession = standing.succession(&orphan.key, tags, is_successor).max(*succession);
                 self.0.extend(is_successor.then_some(pair));
             }
         }
     }
+}
+
+/// For the name of each candidate's rule, an early time at which one of its alerts was firing.
+fn firing_times(candidates: &[Candidate], now: Time) -> BTreeMap<Name, Time> {
+    let mut times: BTreeMap<Name, Time> = BTreeMap::new();
+    for alert in candidates.iter().filter_map(|candidate| candidate.rule.as_ref()) {
+        // Older data may have left the store's retention.
+        let time = alert.seen_at.max(now.saturating_sub(DOUBT_MAX));
+        times
+            .entry(alert.name.clone())
+            .and_modify(|earliest| *earliest = time.min(*earliest))
+            .or_insert(time);
+    }
+    times
 }
 
 /// By the names of the candidates' rules.
@@ -89,6 +162,8 @@ fn namesakes(host: &Host, candidates: &[Candidate]) -> BTreeMap<Name, Vec<Namesa
                     id: (group.clone(), key),
                     labels: TagSet::new(external.chain(rules.task.group.constant_labels(rule))),
                     keep_firing_for: Duration::from_nanos(rule.keep_firing_for().unsigned_abs()),
+                    expr: rule.expr.clone(),
+                    store: store.map(|store| (store.clone(), store.offset_of(&rules.task.group))),
                 });
             }
         }
@@ -96,11 +171,7 @@ fn namesakes(host: &Host, candidates: &[Candidate]) -> BTreeMap<Name, Vec<Namesa
     found
 }
 
-async fn statuses(
-    host: &Host,
-    membership: &dyn Membership,
-    groups: BTreeSet<&Name>,
-) -> BTreeMap<Name, GroupStatus> {
+async fn statuses(host: &Host, membership: &dyn Membership, groups: BTreeSet<&Name>) -> Statuses {
     let request = |group: &Name| GetRuleGroups { task: Some(group.clone()), with_alerts: true };
     let requests: Vec<_> = groups.into_iter().map(request).collect();
     let responses =

@@ -2,12 +2,13 @@
 
 use super::confirmation;
 use super::context::{Context, Queried};
-use super::doubt::{self, Candidate, Change, DOUBT_MAX, Doubt};
+use super::doubt::{self, Candidate, Change, Doubt};
 use super::expansion::{self, Expanded};
 use super::history::{History, PendingPeriod, Steps};
 use super::inputs;
+use super::store::count_of_inputs;
 use model::{TagSet, Time};
-use pipeline::rule_state::assessment::Assessment;
+use pipeline::rule_state::assessment::{Assessment, DOUBT_MAX};
 use pipeline::rule_state::evaluation::{Fault, ResultAlert};
 use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use prometheus_rules::Rule;
@@ -170,10 +171,7 @@ impl AlertingRule<'_> {
 
     /// The steps at which the store had data for the rule's condition.
     async fn history_of_inputs(&self, steps: Steps, deadline: Instant) -> Option<History> {
-        let compared = promql::comparison(&self.rule.expr).map(|comparison| comparison.value);
-        let input = compared.or_else(|| promql::selectors(&self.rule.expr).into_iter().next())?;
-
-        let series = steps.ask(self.context, &format!("count({input})"), deadline).await;
+        let series = steps.ask(self.context, &count_of_inputs(&self.rule.expr)?, deadline).await;
         Some(History::new(steps, series.ok()?, |_| TagSet::empty()))
     }
 }

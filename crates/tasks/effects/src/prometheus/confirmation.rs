@@ -24,7 +24,8 @@ pub(super) async fn confirm(
     queried: &Queried,
     mut candidates: Vec<&mut Candidate>,
 ) {
-    let (assessment, slot) = (&queried.assessment, context.slot);
+    let assessment = &queried.assessment;
+    let slot = context.slot;
     candidates.retain(|candidate| candidate.why.is_none() && candidate.hold.certain_at < slot.time);
 
     // An edit changes the past too, so it explains a disagreement, unless that has begun before.

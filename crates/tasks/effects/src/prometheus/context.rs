@@ -38,6 +38,8 @@ pub(super) struct Context<'a> {
     pub rules: &'a Rules,
     pub store: &'a Arc<Store>,
     pub slot: Slot,
+    /// The nanoseconds by which the slot's time is ahead of the store's clock.
+    pub clock_lead: i64,
     /// The metrics that the group records.
     pub recorded: BTreeSet<&'a str>,
 }
@@ -47,9 +49,14 @@ impl<'a> Context<'a> {
         &self.rules.task.group
     }
 
-    /// In nanoseconds.
+    /// The nanoseconds from [`Self::data_time`] to the slot's time.
     pub fn query_offset(&self) -> i64 {
-        self.store.offset_of(self.group())
+        self.store.offset_of(self.group()).saturating_add(self.clock_lead)
+    }
+
+    /// The slot's time on the store's clock.
+    pub fn store_time(&self) -> Time {
+        self.slot.time.saturating_sub(self.clock_lead)
     }
 
     /// The time of the queries and of the written samples.
@@ -58,7 +65,7 @@ impl<'a> Context<'a> {
     }
 
     pub fn for_templates(&self) -> templates::Context {
-        templates::Context::new(self.slot.time, &self.store.external_labels, &self.store.external_url)
+        templates::Context::new(self.store_time(), &self.store.external_labels, &self.store.external_url)
     }
 
     /// False in shadow mode and during a trial.
@@ -91,14 +98,14 @@ impl<'a> Context<'a> {
         let since_last = previous.map_or(0, |previous| self.slot.time.abs_diff(previous.evaluated_at));
         let has_switched =
             self.store.routes.has_switched_within(Duration::from_nanos(since_last) + started.elapsed());
-        let assessment = doubt::assess(&rule.expr, previous, warning, Slot { has_switched, ..self.slot });
+        let assessment = doubt::assess(&rule.expr, previous, warning, self.slot, has_switched);
         let assessment = Assessment { question: self.question(rule), ..assessment };
         Ok(Queried { samples: answer.samples, assessment, deadline })
     }
 
     fn question(&self, rule: &Rule) -> u64 {
-        let store =
-            xxhash_rust::xxh3::xxh3_64_with_seed(self.store.name.as_bytes(), self.query_offset() as u64);
+        let offset = self.store.offset_of(self.group());
+        let store = xxhash_rust::xxh3::xxh3_64_with_seed(self.store.name.as_bytes(), offset as u64);
         xxhash_rust::xxh3::xxh3_64_with_seed(rule.expr.as_bytes(), store)
     }
 }

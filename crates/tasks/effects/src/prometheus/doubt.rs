@@ -1,16 +1,13 @@
 //! Decides when a result is in doubt, and for how long a doubt holds an alert. It does no I/O.
 
 use model::{TagSet, Time};
-use pipeline::rule_state::assessment::{Assessment, CatchUp, Disruption, Hold, Remarks, Warning};
+use pipeline::rule_state::assessment::{Assessment, CatchUp, DOUBT_MAX, Disruption, Hold, Remarks, Warning};
 use pipeline::rule_state::evaluation::Culprit;
 use pipeline::rule_state::status::RuleStatus;
 use promql::Inputs;
 use std::collections::BTreeMap;
 
 const MINUTE: i64 = 60_000_000_000;
-
-/// The limit on a doubt whose cause Farad cannot watch, and on any wait of a page.
-pub(super) const DOUBT_MAX: i64 = 5 * MINUTE;
 
 /// A longer time without evaluations may have been an outage of the store too.
 const UNOBSERVED_MIN: i64 = MINUTE / 2;
@@ -28,8 +25,6 @@ pub(super) struct Slot {
     pub interval: i64,
     /// Of the group's previous evaluation.
     pub duration: i64,
-    /// The queries have moved to another replica since the last result. It may have had an outage of its own.
-    pub has_switched: bool,
 }
 
 /// A reason why a result may wrongly lack or have a series.
@@ -38,7 +33,7 @@ pub(super) struct Doubt {
     pub why: String,
     /// For how many nanoseconds it holds a recovery. `None` if it ends with its cause.
     pub limit: Option<i64>,
-    /// It concerns the alerts whose labels agree with one of these sets. An empty set agrees with all.
+    /// The doubt concerns the alerts whose labels agree with one of these sets. An empty set agrees with all.
     pub scope: Vec<TagSet>,
 }
 
@@ -116,25 +111,27 @@ impl Candidate {
     }
 }
 
-/// The part of an assessment that concerns a whole result.
+/// The part of an assessment that concerns a whole result. `has_switched` if the queries have moved to another replica since
+/// the last result: that one may have had an outage of its own.
 pub(super) fn assess(
     expr: &str,
     previous: Option<&RuleStatus>,
     warning: Option<String>,
     slot: Slot,
+    has_switched: bool,
 ) -> Assessment {
     let earlier = previous.and_then(RuleStatus::assessment);
     let since =
         earlier.and_then(|earlier| earlier.warning.as_ref()).map_or(slot.time, |warning| warning.since);
 
     Assessment {
-        catch_up: previous.and_then(|previous| catch_up(expr, previous, slot)),
+        catch_up: previous.and_then(|previous| catch_up(expr, previous, slot, has_switched)),
         warning: warning.map(|text| Warning { text, since: since.min(slot.time) }),
         ..Assessment::default()
     }
 }
 
-fn catch_up(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
+fn catch_up(expr: &str, previous: &RuleStatus, slot: Slot, has_switched: bool) -> Option<CatchUp> {
     let latest = previous.succeeded_at.unwrap_or(Time::MIN).max(previous.evaluated_at);
     if slot.time < latest {
         return Some(CatchUp { after: Disruption::ClockStep, until: slot.time.saturating_add(DOUBT_MAX) });
@@ -151,18 +148,23 @@ fn catch_up(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
     let running = earlier.filter(|catch_up| slot.time < catch_up.until);
     running
         .into_iter()
-        .chain(catch_up_after_outage(expr, previous, slot))
+        .chain(catch_up_after_outage(expr, previous, slot, has_switched))
         .max_by_key(|catch_up| catch_up.until)
 }
 
-fn catch_up_after_outage(expr: &str, previous: &RuleStatus, slot: Slot) -> Option<CatchUp> {
+fn catch_up_after_outage(
+    expr: &str,
+    previous: &RuleStatus,
+    slot: Slot,
+    has_switched: bool,
+) -> Option<CatchUp> {
     let store_failure = previous.failure.as_ref().filter(|failure| failure.fault.culprit == Culprit::Store);
     let unobserved =
         (slot.time - previous.evaluated_at).saturating_sub(slot.interval).saturating_sub(slot.duration);
     let outage = match store_failure {
         Some(failure) => slot.time.saturating_sub(previous.succeeded_at.unwrap_or(failure.since)),
         None if unobserved > UNOBSERVED_MIN => unobserved,
-        None if slot.has_switched => 0,
+        None if has_switched => 0,
         None => return None,
     };
 
@@ -213,12 +215,8 @@ mod tests {
         let mut story = String::new();
         for word in minutes.split(' ') {
             let time = word.trim_end_matches(['!', '*']).parse::<i64>().unwrap() * MINUTE;
-            let assessment = assess(
-                expr,
-                status.as_ref(),
-                None,
-                Slot { time, interval: MINUTE, duration: 0, has_switched: word.ends_with('*') },
-            );
+            let slot = Slot { time, interval: MINUTE, duration: 0 };
+            let assessment = assess(expr, status.as_ref(), None, slot, word.ends_with('*'));
 
             let status = status.get_or_insert_default();
             if word.ends_with('!') {
@@ -255,12 +253,7 @@ mod tests {
         let tags = TagSet::new([("host", "a")]);
         let mut status = RuleStatus::default();
         let is_held = |minute: &&i64| {
-            let slot = Slot {
-                time: **minute * MINUTE,
-                interval: interval * MINUTE,
-                duration: 0,
-                has_switched: false,
-            };
+            let slot = Slot { time: **minute * MINUTE, interval: interval * MINUTE, duration: 0 };
             let mut candidate = Candidate::new(change, (&tags, &tags), Some(&status), slot);
             candidate.consider(&Doubt { limit, ..Doubt::general("why") }, slot);
 

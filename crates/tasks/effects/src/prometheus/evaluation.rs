@@ -1,5 +1,6 @@
 //! One evaluation of a rule group. Its rules run in order and for the same time, so each sees what the earlier ones have written.
 
+use super::Store;
 use super::alerting::AlertingRule;
 use super::context::{Context, TEXT_BYTES_MAX};
 use super::doubt::Slot;
@@ -12,6 +13,7 @@ use pipeline::rule_state::evaluation::{Fault, Part, ResultAlert, RuleResult};
 use pipeline::rule_state::status::GroupStatus;
 use prometheus_rules::{RuleKey, Rules};
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::time::{Instant, timeout_at};
@@ -36,13 +38,19 @@ impl Evaluation<'_> {
         tokio::join!(self.evaluate(results), self.log_results(received));
     }
 
+    /// Also returns the lead of the slot's time over the store's clock.
+    async fn store(&self) -> Result<(&Arc<Store>, i64), Fault> {
+        let store = self.effects.stores.find(&self.rules.task.store);
+        let store = store.map_err(|why| Fault::of_store(why.to_string()))?;
+        Ok((store, store.clock.lead_of(self.time, &self.effects.home.clock, &store.routes).await?))
+    }
+
     async fn evaluate(&self, results: Sender<RuleResult>) {
-        let store = match self.effects.stores.find(&self.rules.task.store) {
-            Ok(store) => store,
-            Err(why) => {
+        let (store, clock_lead) = match self.store().await {
+            Ok(found) => found,
+            Err(fault) => {
                 for (key, _) in self.rules.iter() {
-                    let fault = Fault::of_store(why.to_string());
-                    drop(results.send(self.result(key, Instant::now(), Err(fault), None)).await);
+                    drop(results.send(self.result(key, Instant::now(), Err(fault.clone()), None)).await);
                 }
                 return;
             }
@@ -58,8 +66,8 @@ impl Evaluation<'_> {
                 time: self.time,
                 interval: self.rules.interval(),
                 duration: self.previous.duration(),
-                has_switched: false,
             },
+            clock_lead,
             recorded: rules.iter().filter(|rule| !rule.is_alerting()).map(|rule| &*rule.record).collect(),
         };
         let recorder = Recorder::new(&context);

@@ -6,7 +6,7 @@ use model::TagSet;
 use pipeline::rule_state::evaluation::{Culprit, Fault, ResultAlert};
 use prometheus_rules::Rule;
 use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
-use prometheus_rules::templates::{Tab, link};
+use prometheus_rules::templates::{Tab, is_plain, link};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -22,7 +22,7 @@ const QUERY_TIME_MAX: Duration = Duration::from_secs(10);
 /// Making the alerts of more series takes milliseconds. A template can take seconds even for one.
 const LARGE_RESULT: usize = 100;
 
-/// It does not quote the store, because a label that changes with each error would be a new alert each time.
+/// This text does not quote the store, because a label that changes with each error would be a new alert each time.
 const UNANSWERED: &str = "the store has not answered the query";
 
 #[derive(Default)]
@@ -46,7 +46,7 @@ pub(super) async fn expand(
     let mut results_so_far = context.for_templates();
     let mut texts =
         rule.annotations.values().chain(rule.labels.values()).chain(context.group().labels.values());
-    let is_long = samples.len() > LARGE_RESULT || texts.any(|text| text.contains("{{"));
+    let is_long = samples.len() > LARGE_RESULT || texts.any(|text| !is_plain(text));
 
     let mut round = 0;
     let instances = loop {
@@ -81,7 +81,7 @@ impl Queries {
         }
 
         if Instant::now() < self.deadline {
-            match timeout_at(self.deadline, context.store.query(expr, context.slot.time)).await {
+            match timeout_at(self.deadline, context.store.query(expr, context.store_time())).await {
                 Ok(Ok(samples)) => {
                     self.series += samples.len();
                     return Ok(samples);

@@ -165,7 +165,7 @@ pub(super) struct PendingPeriod {
 }
 
 impl PendingPeriod {
-    /// Its start if the store cannot answer: the time since its last result counts as one interval at most.
+    /// The start of the period if the store cannot answer: the time since its last result counts as one interval at most.
     pub fn paused_start(&self, now: Time, interval: i64) -> Time {
         let counted = self
             .seen_at

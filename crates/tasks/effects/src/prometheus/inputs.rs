@@ -1,9 +1,9 @@
 //! Finds the doubts that stem from the recording rules which a rule reads, directly or through other recording rules.
 
 use super::context::Context;
-use super::doubt::{DOUBT_MAX, Doubt};
+use super::doubt::Doubt;
 use model::{Name, TagSet};
-use pipeline::rule_state::assessment::WARNING_DOUBT_MAX;
+use pipeline::rule_state::assessment::{DOUBT_MAX, WARNING_DOUBT_MAX};
 use pipeline::rule_state::status::{GroupStatus, RuleStatus};
 use prometheus_rules::results::NAME_LABEL;
 use prometheus_rules::{Rule, RuleKey, Rules};

@@ -190,7 +190,8 @@ impl<'a> Recorder<'a> {
             return Ok(());
         }
 
-        let (task, target) = (&context.call.task, self.target());
+        let task = &context.call.task;
+        let target = self.target();
         let is_isolated = context.effects.home.is_isolated;
         if is_isolated && self.was_written_by_others(&series).await {
             context.effects.written.replace(task, &target, key, BTreeSet::new());

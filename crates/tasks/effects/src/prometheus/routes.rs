@@ -8,14 +8,16 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
 use http_client::root_cause;
 use limits::budget::Reservation;
+use model::Time;
 use parking_lot::Mutex;
 use pipeline::rule_state::evaluation::{Culprit, Fault};
+use reqwest::header::DATE;
 use reqwest::{Response, StatusCode, Url};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -60,6 +62,8 @@ pub struct Request {
 pub struct Reply {
     pub status: StatusCode,
     pub body: Vec<u8>,
+    /// The store's time, unless a relay has got the reply.
+    pub(super) date: Option<Time>,
     /// Counts the body and its parsed form.
     _memory: Option<Reservation>,
 }
@@ -121,7 +125,8 @@ pub(super) struct Routes {
 impl Reply {
     /// For the reply that a relay has got.
     pub fn new(status: u16, body: Vec<u8>) -> Reply {
-        Reply { status: StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY), body, _memory: None }
+        let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
+        Reply { status, body, date: None, _memory: None }
     }
 }
 
@@ -279,8 +284,22 @@ impl Routes {
     }
 
     async fn responds(&self, route: Route) -> bool {
+        self.probe(route).await.is_some()
+    }
+
+    /// The reply on the first route that has one.
+    pub async fn probe_any(&self) -> Option<Reply> {
+        for route in self.routes() {
+            if let Some(reply) = self.probe(route).await {
+                return Some(reply);
+            }
+        }
+        None
+    }
+
+    async fn probe(&self, route: Route) -> Option<Reply> {
         let probe = Request { endpoint: Endpoint::Probe, body: Bytes::from_static(b"query=") };
-        matches!(timeout(PROBE_TIMEOUT, self.send(route, &probe)).await, Ok(Ok(_)))
+        timeout(PROBE_TIMEOUT, self.send(route, &probe)).await.ok()?.ok()
     }
 
     async fn send(&self, route: Route, request: &Request) -> Result<Reply, Fault> {
@@ -350,5 +369,10 @@ async fn read_reply(mut response: Response) -> Result<Reply, Fault> {
             return Err(Fault::of_rule("there is no memory for its result"));
         }
     }
-    Ok(Reply { status: response.status(), body, _memory: Some(memory) })
+    Ok(Reply { status: response.status(), body, date: date_of(&response), _memory: Some(memory) })
+}
+
+fn date_of(response: &Response) -> Option<Time> {
+    let date = httpdate::parse_http_date(response.headers().get(DATE)?.to_str().ok()?).ok()?;
+    date.duration_since(UNIX_EPOCH).ok()?.as_nanos().try_into().ok()
 }

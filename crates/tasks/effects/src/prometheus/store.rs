@@ -1,6 +1,7 @@
 //! The client of one store, and the list of those that are configured.
 
 use super::client::{ClientSettings, StoreClient};
+use super::clock::StoreClock;
 use super::compute;
 use super::read_back::ReadBack;
 use super::response::{self, Answer, RangeSeries};
@@ -47,6 +48,7 @@ pub struct Store {
     /// Without credentials and a final slash.
     pub external_url: String,
     pub(super) routes: Arc<Routes>,
+    pub(super) clock: StoreClock,
     pub(super) read_back: Mutex<ReadBack>,
 }
 
@@ -56,7 +58,7 @@ pub(super) struct RuleQuery<'a> {
     pub time: Time,
     /// The group has `partial_response_strategy: warn`.
     pub accepts_partial: bool,
-    /// It reads what its group has just written.
+    /// The rule reads what its group has just written.
     pub reads_writes: bool,
 }
 
@@ -132,6 +134,7 @@ impl Store {
                 settings.external_labels.iter().filter(|(_, value)| !value.is_empty()),
             ),
             external_url: external_url.trim_end_matches('/').to_owned(),
+            clock: StoreClock::default(),
             read_back: Mutex::default(),
         })
     }
@@ -220,6 +223,12 @@ impl Store {
         self.routes.in_time(self.routes.query(&request, |reply| parse(reply, response::range))).await
     }
 
+    /// Whether the store says that it has no data for the condition of an alerting rule at `time`, or fails to respond.
+    pub async fn lacks_inputs(&self, expr: &str, time: Time) -> bool {
+        let Some(count) = count_of_inputs(expr) else { return false };
+        !self.query(&count, time).await.is_ok_and(|samples| !samples.is_empty())
+    }
+
     /// Whether the store has a sample of a series that was written for `time`.
     pub(super) async fn has_sample(&self, series: &TagSet, time: Time) -> Result<bool, Fault> {
         let is_plain = |name: &str| name.chars().all(|char| char.is_ascii_alphanumeric() || char == '_');
@@ -243,6 +252,13 @@ impl Store {
         }
         self.read_back.lock().verdict()
     }
+}
+
+/// A query that has a result while the store has data for a rule's condition, whether or not that holds.
+pub(super) fn count_of_inputs(expr: &str) -> Option<String> {
+    let compared = promql::comparison(expr).map(|comparison| comparison.value);
+    let input = compared.or_else(|| promql::selectors(expr).into_iter().next())?;
+    Some(format!("count({input})"))
 }
 
 fn parse<T>(reply: &Reply, read: fn(StatusCode, &[u8]) -> Result<T, Fault>) -> Result<T, Fault> {

@@ -50,7 +50,8 @@ impl Write {
 
         let write = Arc::new(self);
         let spawn = |replica: usize| {
-            let (write, routes) = (write.clone(), routes.clone());
+            let write = write.clone();
+            let routes = routes.clone();
             (replica, tokio::spawn(async move { write.send_to(&routes, replica).await }))
         };
         let attempts: Vec<_> = replicas.into_iter().map(spawn).collect();
@@ -190,5 +191,34 @@ async fn send_samples(
             return Err(fault);
         }
         sleep(delay).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Settings, Store};
+    use super::*;
+    use test_support::http::{Response, Server};
+
+    #[tokio::test]
+    async fn a_replica_that_accepts_no_writes_is_reported_after_the_time_of_a_restart() {
+        let replicas = [204, 404].map(|status| Server::start(move |_| Response::status(status)));
+        let urls = Vec::from(replicas.each_ref().map(Server::url));
+        let settings = Settings {
+            urls: urls.clone(),
+            remote_write_urls: urls,
+            timeout: Duration::from_secs(60),
+            concurrency: 1,
+            ..Settings::default()
+        };
+        let routes = Store::new(settings).unwrap().routes;
+
+        probe(&routes).await.unwrap_err();
+        assert_eq!(check_replicas(&routes), Ok(()));
+
+        routes.replicas[1].write_trouble.lock().as_mut().unwrap().since -= 2 * REPLICA_OUTAGE_MAX;
+        probe(&routes).await.unwrap_err();
+        let why = check_replicas(&routes).unwrap_err().why;
+        assert!(why.starts_with("replica 2 gets no recorded samples") && why.contains("404"), "{why}");
     }
 }

@@ -6,6 +6,9 @@ use model::{TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The limit on a doubt whose cause Farad cannot watch, and on any wait of a page, in nanoseconds.
+pub const DOUBT_MAX: i64 = 5 * 60_000_000_000;
+
 /// For how long a store's warning about missing data causes doubt, in nanoseconds.
 pub const WARNING_DOUBT_MAX: i64 = 15 * 60_000_000_000;
 

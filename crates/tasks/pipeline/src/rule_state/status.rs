@@ -98,7 +98,7 @@ impl GroupStatus {
 }
 
 impl TrackedAlert {
-    /// Its series has left the results, and it is neither pending nor firing any longer.
+    /// Whether the series has left the results, and the alert is neither pending nor firing any longer.
     pub fn has_ended(&self) -> bool {
         self.absent_since.is_some() && self.state == AlertState::Inactive
     }

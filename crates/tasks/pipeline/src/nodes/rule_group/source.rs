@@ -211,22 +211,15 @@ impl Node for Source {
         flows
     }
 
-    /// An alert is live unless a current result of each rule with its name lacks it.
+    /// The alerts that the rules track. The search for orphans decides whether a rule may still yield another.
     fn live(&self, states: &States<SourceState>, request: &LiveRequest<'_>) -> Vec<String> {
         let Some(state) = states.peek(0).filter(|state| state.next.is_some()) else { return Vec::new() };
 
         let mut live = Vec::new();
-        for (key, rule) in self.rules.iter() {
-            match state.status.rules.get(&key).filter(|status| status.is_current()) {
-                Some(status) => live.extend(status.alerts.keys().map(|tags| alert_id(key, tags))),
-                None => {
-                    let own = request.alerts.iter().filter(|(_, alert)| *alert.measurement == *rule.alert);
-                    live.extend(own.map(|(id, _)| id.clone()));
-                }
-            }
+        for (key, _) in self.rules.iter() {
+            let tracked = state.status.rules.get(&key).into_iter().flat_map(|status| status.alerts.keys());
+            live.extend(tracked.map(|tags| alert_id(key, tags)).filter(|id| request.alerts.contains_key(id)));
         }
-
-        live.retain(|id| request.alerts.contains_key(id));
         live
     }
 

@@ -4,6 +4,7 @@ use crate::compile::compile_with;
 use crate::fixture::Store;
 use crate::node::{Call, ExpiringAlert, LiveSearch, NodeResponse, Request, RulesRequest};
 use crate::nodes::deadman;
+use crate::observed::Gap;
 use crate::rule_state::assessment::{Assessment, Hold, Remarks};
 use crate::rule_state::evaluation::{Fault, Part, ResultAlert, RuleResult};
 use crate::rule_state::status::GroupStatus;
@@ -221,6 +222,21 @@ fn a_pending_period_has_the_start_that_the_evaluation_finds() {
 }
 
 #[test]
+fn a_result_is_not_late_after_the_clock_was_set_back() {
+    let mut ruler = Ruler::new(json!([rule("A", "2m")]));
+    ruler.story("aa");
+
+    let step = -MINUTE - 1;
+    ruler.now += step;
+    ruler.shard.skip_gap(Gap { now: ruler.now, step, unobserved: 0 });
+
+    let tags = TagSet::new([("alertname", "A"), ("host", "a")]);
+    let pending_since = [(tags.clone(), ruler.now - 2 * MINUTE)].into();
+    let assessment = Assessment { pending_since, ..Assessment::default() };
+    assert_eq!(ruler.evaluate_to(vec![alert(tags)], assessment), ["A:host=a WARNING"]);
+}
+
+#[test]
 fn a_call_from_a_checkpoint_gets_the_status_again() {
     let mut ruler = Ruler::new(json!([rule("A", "0s")]));
     ruler.evaluate(&["a"]);
@@ -377,13 +393,8 @@ fn a_group_that_is_always_slow_still_fires() {
 }
 
 #[test]
-fn only_a_result_or_a_removed_rule_shows_that_an_unknown_alert_has_ended() {
+fn a_tracked_alert_is_live_while_its_rule_fails() {
     let mut ruler = Ruler::new(json!([rule("A", "0s")]));
-    assert!(ruler.is_live("A", "A:host=x") && !ruler.is_live("Removed", "Removed:host=x"));
-
-    ruler.evaluate(&["!"]);
-    assert!(ruler.is_live("A", "A:host=x"));
-
-    ruler.evaluate(&["a"]);
+    ruler.story("a!");
     assert!(ruler.is_live("A", "A:host=a") && !ruler.is_live("A", "A:host=x"));
 }

@@ -5,7 +5,7 @@ use crate::node::Cx;
 use crate::nodes::alert::delays::{Clocks, Delays};
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
-use crate::nodes::alert::timeline::Arrival;
+use crate::nodes::alert::timeline::{Arrival, Timeline};
 use crate::nodes::rule_group::PENDING_FIELD;
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -29,6 +29,10 @@ impl Operator {
 
         let memory = states.get(group);
         if self.is_scheduled {
+            // Only a clock that was set back makes a result older than the previous one.
+            if memory.timeline.newest().is_some_and(|newest| time < newest) {
+                memory.timeline = Timeline::default();
+            }
             memory.timeline.note_downtime();
         }
 

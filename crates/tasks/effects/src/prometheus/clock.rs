@@ -1,0 +1,113 @@
+//! Keeps queries and written samples on the store's time if this member's clock is wrong. A query of the future finds no recent
+//! samples, and one of the past reports problems that have ended.
+
+use super::routes::Routes;
+use model::Time;
+use parking_lot::Mutex;
+use pipeline::rule_state::evaluation::Fault;
+use shard::clock::{Setting, WallClock};
+
+/// The header `Date` has whole seconds, and takes time to arrive. In nanoseconds.
+const TOLERANCE: u64 = 3_000_000_000;
+
+/// The last comparison with the store's clock.
+#[derive(Default)]
+pub(super) struct StoreClock(Mutex<Option<Comparison>>);
+
+#[derive(Clone, Copy)]
+struct Comparison {
+    own: Setting,
+    /// The nanoseconds by which this member's clock is ahead.
+    lead: i64,
+    /// The store's time at the last change of the lead.
+    changed_at: Time,
+}
+
+impl StoreClock {
+    /// The nanoseconds by which a slot's time is ahead of the store's clock. The store is asked at the start, after a step, and
+    /// while the clocks differ.
+    pub async fn lead_of(&self, slot: Time, clock: &WallClock, routes: &Routes) -> Result<i64, Fault> {
+        let last = *self.0.lock();
+        let reading = clock.read();
+        let own = reading.setting_of(reading.now);
+        match last {
+            _ if clock.is_fast_forwarded() => return Ok(0),
+            Some(last) if last.lead == 0 && !own.is_step_from(last.own) => return Ok(last.lead_of(slot)),
+            _ => {}
+        }
+
+        // Samples that are written for the future would block their series.
+        let Some(reply) = routes.probe_any().await else {
+            return last.map_or(Ok(0), |_| Err(Fault::of_store("the store does not respond")));
+        };
+
+        let last = last.unwrap_or(Comparison { own, lead: 0, changed_at: Time::MIN });
+        let now = clock.now();
+        let next = last.next(own, now, reply.date.unwrap_or(now));
+        if next.lead != last.lead {
+            let seconds_ahead = next.lead / 1_000_000_000;
+            tracing::warn!(
+                seconds_ahead,
+                "the clock differs from the store's by a new amount; rules follow the store's"
+            );
+        }
+
+        *self.0.lock() = Some(next);
+        Ok(next.lead_of(slot))
+    }
+}
+
+impl Comparison {
+    fn next(self, own: Setting, now: Time, store_time: Time) -> Comparison {
+        let measured = now.saturating_sub(store_time);
+
+        // The size of a step is known more exactly than the store's time.
+        let step = if own.is_step_from(self.own) { own.0.saturating_sub(self.own.0) } else { 0 };
+        let expected = [0, self.lead.saturating_add(step)];
+        let lead = expected.into_iter().find(|lead| lead.abs_diff(measured) < TOLERANCE).unwrap_or(measured);
+
+        // The store's clock may have been set back too.
+        let present = now.saturating_sub(lead);
+        let changed_at = if lead == self.lead { self.changed_at.min(present) } else { present };
+        Comparison { own, lead, changed_at }
+    }
+
+    /// A step forward makes a slot due that is up to an interval old. It must not be evaluated before the previous one.
+    fn lead_of(self, slot: Time) -> i64 {
+        self.lead.min(slot.saturating_sub(self.changed_at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: i64 = 1_000_000_000;
+
+    fn with_lead(seconds: i64) -> Comparison {
+        Comparison { own: Setting(0), lead: seconds * SECOND, changed_at: Time::MIN }
+    }
+
+    #[test]
+    fn the_store_decides_whether_a_step_was_a_correction() {
+        for (earlier_lead, step, measured, expected) in [
+            (0, 120, 121, 120),
+            (0, -60, -59, -60),
+            (0, 120, 1, 0),
+            (120, -120, 1, 0),
+            (120, 0, 121, 120),
+            // The clock is being slewed back.
+            (120, 0, 110, 110),
+        ] {
+            let next = with_lead(earlier_lead).next(Setting(step * SECOND), measured * SECOND, 0);
+            assert_eq!(next.lead, expected * SECOND);
+        }
+    }
+
+    #[test]
+    fn a_slot_that_a_step_has_skipped_is_evaluated_for_the_present() {
+        let stepped = with_lead(0).next(Setting(50 * SECOND), 111 * SECOND, 61 * SECOND);
+        let store_times = [90, 120].map(|slot| slot - stepped.lead_of(slot * SECOND) / SECOND);
+        assert_eq!(store_times, [61, 70]);
+    }
+}
