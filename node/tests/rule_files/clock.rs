@@ -1,6 +1,6 @@
-//! The server's clock is wrong, while the store's clock is right.
+//! The clock of the server or of a proxy is wrong, while the store's clock is right.
 
-use super::fake_store::FakeStore;
+use super::fake_store::{FakeStore, QueryFault};
 use super::{HOSTS, Pager, Setup};
 use crate::support::Site;
 use std::fs::File;
@@ -18,9 +18,12 @@ impl Clock {
     }
 }
 
-/// The clock is so many seconds ahead at first.
 fn start(seconds: i64) -> (Setup, Clock) {
-    let store = FakeStore::start();
+    start_with(FakeStore::start(), seconds)
+}
+
+/// The server's clock is so many seconds ahead at first.
+fn start_with(store: FakeStore, seconds: i64) -> (Setup, Clock) {
     let site = Site::new();
     site.configure(&store.section());
 
@@ -73,4 +76,42 @@ fn a_clock_that_is_ahead_from_the_start_hides_no_problem() {
     let (setup, _clock) = start(7200);
     setup.store.set(EXPR, &[("db1", 95.0)]);
     setup.pager.expect("DiskFull db1", "F");
+}
+
+#[test]
+fn a_proxy_with_a_wrong_clock_hides_no_problem() {
+    for proxy_lead in [7_200_000, -7_200_000] {
+        let store = FakeStore::start();
+        store.set_proxy_lead(proxy_lead);
+        let (setup, _clock) = start_with(store, 0);
+        setup.store.set(EXPR, &[("db1", 95.0)]);
+        setup.pager.expect("DiskFull db1", "F");
+    }
+}
+
+#[test]
+fn a_step_that_a_proxy_shares_hides_no_problem() {
+    let (setup, clock) = start(0);
+    setup.store.await_evaluations(EXPR, 1);
+
+    setup.store.set_proxy_lead(7_200_000);
+    clock.shift(7200);
+    setup.store.set(EXPR, &[("db1", 95.0)]);
+    setup.pager.expect("DiskFull db1", "F");
+}
+
+#[test]
+fn a_step_during_an_outage_fakes_no_recovery() {
+    let (setup, clock) = start(0);
+    setup.store.set_history(EXPR, &[("db1", 95.0)]);
+    setup.pager.expect("DiskFull db1", "F");
+
+    setup.store.set_query_fault(Some(QueryFault::Error(503)));
+    clock.shift(7200);
+    setup.store.await_evaluations("vector(1)", 3);
+
+    setup.store.set_query_fault(None);
+    setup.store.set(EXPR, &[("db1", 95.0), ("db2", 95.0)]);
+    setup.pager.expect("DiskFull db2", "F");
+    assert_eq!(setup.pager.stories()["DiskFull db1"], "F");
 }

@@ -97,6 +97,20 @@ fn a_removed_rule_resolves_although_the_queries_of_one_with_its_name_in_another_
 }
 
 #[test]
+fn a_removed_rule_resolves_although_the_queries_of_one_with_its_name_in_its_group_fail() {
+    let setup = Setup::start("", &[]);
+    let failing = "      - {alert: DiskFull, expr: slow, labels: {severity: page}}\n";
+    setup.store.set_query_fault(Some(QueryFault::ErrorOf("slow", 503)));
+    setup.apply(&format!("{HOSTS}{failing}"), &[]);
+    setup.store.await_evaluations("slow", 2);
+    setup.store.set("disk_used", &[("db1", 95.0)]);
+    setup.pager.expect("DiskFull db1", "F");
+
+    setup.apply(&format!("{}{failing}", HOSTS.replace("DiskFull", "Other")), &[]);
+    setup.pager.expect("DiskFull db1", "FR");
+}
+
+#[test]
 fn an_alert_whose_label_is_edited_during_an_outage_lasts_until_it_is_replaced() {
     let setup = fire();
     setup.store.fail_queries(Some(503));

@@ -8,7 +8,7 @@ mod remote_write;
 use crate::support::until;
 pub use data::Millis;
 use data::{Data, Labels, Visible};
-use query::{Query, error};
+use query::{Query, error, error_at};
 use remote_write::WrittenSample;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,6 +66,8 @@ struct State {
     alerts: Vec<Value>,
     /// The next request for the rules gets 503.
     is_starting: bool,
+    /// How far the `Date` of a refused query is ahead, as behind a proxy with a wrong clock.
+    proxy_lead: Millis,
 }
 
 pub struct FakeStore {
@@ -92,7 +94,7 @@ impl State {
         match request.target().split('?').next().unwrap() {
             "/api/v1/query" | "/api/v1/query_range" => match Query::parse(request) {
                 Some(query) => self.query(&query, balancer),
-                None => error(400, "invalid parameters"),
+                None => error_at(now() + self.proxy_lead, 400, "invalid parameters"),
             },
             "/api/v1/write" => self.write(request),
             "/api/v1/rules" if std::mem::take(&mut self.is_starting) => Response::status(503),
@@ -260,6 +262,10 @@ impl FakeStore {
         let mut state = self.state();
         state.rules = vec![json!({"name": rule})];
         state.alerts = hosts.iter().map(alert).collect();
+    }
+
+    pub fn set_proxy_lead(&self, lead: Millis) {
+        self.state().proxy_lead = lead;
     }
 
     pub fn refuse_rules_once(&self) {

@@ -149,17 +149,24 @@ pub fn root_cause(error: &dyn Error) -> String {
 
 /// How long the receiver asks to wait before the next attempt, in seconds or as a date.
 pub fn retry_after(response: &Response) -> Option<Duration> {
-    let text = |name| Some(response.headers().get(name)?.to_str().ok()?.trim());
-    let date = |name| httpdate::parse_http_date(text(name)?).ok();
-    let wait = match text(header::RETRY_AFTER)?.parse() {
+    let wait = match text_in(response, header::RETRY_AFTER)?.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
         Err(_) => {
             // The receiver's clock may differ from ours.
-            let now = date(header::DATE).unwrap_or_else(SystemTime::now);
-            date(header::RETRY_AFTER)?.duration_since(now).unwrap_or_default()
+            let now = date_in(response, header::DATE).unwrap_or_else(SystemTime::now);
+            date_in(response, header::RETRY_AFTER)?.duration_since(now).unwrap_or_default()
         }
     };
     Some(wait.min(RETRY_AFTER_MAX))
+}
+
+/// The time in a header, if it has one.
+pub fn date_in(response: &Response, name: header::HeaderName) -> Option<SystemTime> {
+    httpdate::parse_http_date(text_in(response, name)?).ok()
+}
+
+fn text_in(response: &Response, name: header::HeaderName) -> Option<&str> {
+    Some(response.headers().get(name)?.to_str().ok()?.trim())
 }
 
 /// The whole body. Fails when it has more than `bytes_max` bytes.

@@ -84,6 +84,10 @@ impl Data {
             return matrix;
         }
 
+        if expr == "vector(1)" {
+            return aggregate(&Matrix::new(), times, |_| Some(1.0));
+        }
+
         if let Some(inner) = argument("count", expr) {
             let matrix = self.evaluate(inner, times, visible);
             return aggregate(&matrix, times, |count| (count > 0).then_some(count as f64));

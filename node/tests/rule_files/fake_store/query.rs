@@ -62,7 +62,13 @@ impl Query {
 }
 
 pub fn error(status: u16, why: &str) -> Response {
-    let date = jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
+    error_at(now(), status, why)
+}
+
+/// An error whose header `Date` has the given time.
+pub fn error_at(time: Millis, status: u16, why: &str) -> Response {
+    let time = jiff::Timestamp::from_millisecond(time).unwrap();
+    let date = time.strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();
     Response::new(status, &[("Date", &date)], json!({"status": "error", "error": why}).to_string())
 }
 

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use model::{Name, TagSet, Time};
 use pipeline::rule_state::assessment::DOUBT_MAX;
 use pipeline::rule_state::evaluation::Culprit;
-use pipeline::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
+use pipeline::rule_state::status::{AlertState, Failure, GroupStatus, RuleStatus, TrackedAlert};
 use prometheus_rules::RuleKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,8 +43,8 @@ struct Namesake {
     store: Option<(Arc<Store>, i64)>,
 }
 
-/// What is known about a [`Namesake`] in one search.
-struct Standing<'a> {
+/// A [`Namesake`], with what one search knows about it.
+struct Contender<'a> {
     namesake: &'a Namesake,
     status: Option<&'a RuleStatus>,
     /// The store has no data for the rule from a time at which the candidates were firing. A new rule cannot notice such a
@@ -52,8 +52,8 @@ struct Standing<'a> {
     lacks_inputs: bool,
 }
 
-impl<'a> Standing<'a> {
-    async fn of(namesake: &'a Namesake, statuses: &'a Statuses, firing_at: Time) -> Standing<'a> {
+impl<'a> Contender<'a> {
+    async fn of(namesake: &'a Namesake, statuses: &'a Statuses, firing_at: Time) -> Contender<'a> {
         let (group, key) = &namesake.id;
         let status = statuses.get(group).and_then(|status| status.rules.get(key));
 
@@ -64,7 +64,7 @@ impl<'a> Standing<'a> {
             let query = store.lacks_inputs(&namesake.expr, firing_at.saturating_sub(*offset));
             lacks_inputs = timeout(QUERY_TIMEOUT, query).await.unwrap_or(true);
         }
-        Standing { namesake, status, lacks_inputs }
+        Contender { namesake, status, lacks_inputs }
     }
 
     /// The rule's alert for the series of a candidate. In the candidate's own group, an edit may have changed its labels.
@@ -79,22 +79,31 @@ impl<'a> Standing<'a> {
         *group == key.task
     }
 
-    fn may_yield(&self, key: &AlertKey, tags: &TagSet) -> bool {
-        let has_labels = self.namesake.labels.iter().all(|(name, value)| tags.get(name) == Some(value));
-        let failure = self.status.and_then(|rule| rule.failure.as_ref());
-        let is_broken = failure.is_some_and(|failure| failure.fault.culprit == Culprit::Rule);
-        has_labels || (self.is_in_group_of(key) && !is_broken)
+    fn failure(&self) -> Option<&'a Failure> {
+        self.status?.failure.as_ref()
+    }
+
+    fn may_yield(&self, key: &AlertKey, alert: &RuleAlert) -> bool {
+        let has_labels = self.namesake.labels.iter().all(|(name, value)| alert.tags.get(name) == Some(value));
+
+        // A rule that was failing while the alert's own rule still ran is no edit of that rule.
+        let is_ruled_out = self
+            .failure()
+            .is_some_and(|failure| failure.fault.culprit == Culprit::Rule || failure.since <= alert.seen_at);
+        has_labels || (self.is_in_group_of(key) && !is_ruled_out)
     }
 
     /// What this rule means for an alert. `is_successor` if its results have had a counterpart.
-    fn succession(&self, key: &AlertKey, tags: &TagSet, is_successor: bool) -> Succession {
-        if !is_successor && !self.may_yield(key, tags) {
+    fn succession(&self, key: &AlertKey, alert: &RuleAlert, is_successor: bool) -> Succession {
+        if !is_successor && !self.may_yield(key, alert) {
             return Succession::None;
         }
 
-        match self.counterpart(key, tags) {
-            Some(alert) if alert.state == AlertState::Firing => Succession::Firing,
-            Some(alert) if alert.absent_since.is_none() => Succession::Awaited,
+        let had_results = self.status.is_some_and(|rule| rule.succeeded_at.is_some());
+        match self.counterpart(key, &alert.tags) {
+            Some(counterpart) if counterpart.state == AlertState::Firing => Succession::Firing,
+            Some(counterpart) if counterpart.absent_since.is_none() => Succession::Awaited,
+            _ if !is_successor && had_results && self.failure().is_some() => Succession::Doubted,
             _ if !self.status.is_some_and(RuleStatus::is_current) => Succession::Awaited,
             _ if is_successor => Succession::Recovered(self.namesake.keep_firing_for),
             _ if self.lacks_inputs => Succession::Doubted,
@@ -111,20 +120,23 @@ impl Successors {
         let statuses = statuses(host, membership, groups).await;
 
         let times = firing_times(candidates, host.options.clock.wall());
-        let standings = namesakes.iter().map(async |(name, namesakes)| {
-            let standings = namesakes.iter().map(|namesake| Standing::of(namesake, &statuses, times[name]));
-            (name, join_all(standings).await)
+        let contenders = namesakes.iter().map(async |(name, namesakes)| {
+            let contenders = namesakes.iter().map(|namesake| Contender::of(namesake, &statuses, times[name]));
+            (name, join_all(contenders).await)
         });
-        let standings: BTreeMap<&Name, Vec<Standing<'_>>> = join_all(standings).await.into_iter().collect();
+        let contenders: BTreeMap<&Name, Vec<Contender<'_>>> =
+            join_all(contenders).await.into_iter().collect();
 
         let known = std::mem::take(&mut self.0);
         for Candidate { orphan, rule, .. } in candidates {
-            let Some(RuleAlert { name, tags, succession, .. }) = rule else { continue };
-            for standing in &standings[name] {
-                let pair = (orphan.key.clone(), standing.namesake.id.clone());
-                let is_successor = known.contains(&pair) || standing.counterpart(&orphan.key, tags).is_some();
+            let Some(alert) = rule else { continue };
+            for contender in &contenders[&alert.name] {
+                let pair = (orphan.key.clone(), contender.namesake.id.clone());
+                let is_successor =
+                    known.contains(&pair) || contender.counterpart(&orphan.key, &alert.tags).is_some();
 
-                *succession = standing.succession(&orphan.key, tags, is_successor).max(*succession);
+                alert.succession =
+                    contender.succession(&orphan.key, alert, is_successor).max(alert.succession);
                 self.0.extend(is_successor.then_some(pair));
             }
         }

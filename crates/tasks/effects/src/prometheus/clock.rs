@@ -1,13 +1,13 @@
 //! Keeps queries and written samples on the store's time if this member's clock is wrong. A query of the future finds no recent
 //! samples, and one of the past reports problems that have ended.
 
-use super::routes::Routes;
+use super::Store;
 use model::Time;
 use parking_lot::Mutex;
 use pipeline::rule_state::evaluation::Fault;
 use shard::clock::{Setting, WallClock};
 
-/// The header `Date` has whole seconds, and takes time to arrive. In nanoseconds.
+/// Clocks that differ by less than this agree. The header `Date` has only whole seconds. In nanoseconds.
 const TOLERANCE: u64 = 3_000_000_000;
 
 /// The last comparison with the store's clock.
@@ -23,27 +23,57 @@ struct Comparison {
     changed_at: Time,
 }
 
-impl StoreClock {
+impl Store {
     /// The nanoseconds by which a slot's time is ahead of the store's clock. The store is asked at the start, after a step, and
     /// while the clocks differ.
-    pub async fn lead_of(&self, slot: Time, clock: &WallClock, routes: &Routes) -> Result<i64, Fault> {
-        let last = *self.0.lock();
-        let reading = clock.read();
-        let own = reading.setting_of(reading.now);
-        match last {
-            _ if clock.is_fast_forwarded() => return Ok(0),
-            Some(last) if last.lead == 0 && !own.is_step_from(last.own) => return Ok(last.lead_of(slot)),
-            _ => {}
+    pub(super) async fn clock_lead(&self, slot: Time, clock: &WallClock) -> Result<i64, Fault> {
+        if clock.is_fast_forwarded() {
+            return Ok(0);
         }
 
-        // Samples that are written for the future would block their series.
-        let Some(reply) = routes.probe_any().await else {
-            return last.map_or(Ok(0), |_| Err(Fault::of_store("the store does not respond")));
-        };
+        let reading = clock.read();
+        let own = reading.setting_of(reading.now);
+        let last = *self.clock.0.lock();
+        let Some(last) = last else { return Ok(self.first_lead(slot, own, clock).await) };
 
-        let last = last.unwrap_or(Comparison { own, lead: 0, changed_at: Time::MIN });
-        let now = clock.now();
-        let next = last.next(own, now, reply.date.unwrap_or(now));
+        let has_stepped = own.is_step_from(last.own);
+        if last.lead == 0 && !has_stepped {
+            return Ok(last.lead_of(slot));
+        }
+
+        match self.compare_clocks(last, own, clock).await {
+            Ok(next) => Ok(next.lead_of(slot)),
+            // Samples that are written for the future would block their series.
+            Err(fault) if has_stepped => Err(fault),
+            Err(_) => Ok(last.lead_of(slot)),
+        }
+    }
+
+    /// A `Date` that agrees with this member's clock settles the comparison. One that differs proves nothing, because a proxy
+    /// may have set it.
+    async fn first_lead(&self, slot: Time, own: Setting, clock: &WallClock) -> i64 {
+        let Some(reply) = self.routes.probe_any().await else { return 0 };
+
+        let agreement = Comparison { own, lead: 0, changed_at: Time::MIN };
+        if reply.date.is_some_and(|date| date.abs_diff(clock.now()) < TOLERANCE) {
+            *self.clock.0.lock() = Some(agreement);
+            return 0;
+        }
+        self.compare_clocks(agreement, own, clock).await.map_or(0, |next| next.lead_of(slot))
+    }
+
+    async fn compare_clocks(
+        &self,
+        last: Comparison,
+        own: Setting,
+        clock: &WallClock,
+    ) -> Result<Comparison, Fault> {
+        let sent_at = clock.now();
+        let store_time = self.time().await?.unwrap_or(sent_at);
+
+        // The store has read its clock at some moment of the request.
+        let own_time = store_time.max(sent_at).min(clock.now());
+        let next = last.next(own, own_time, store_time);
         if next.lead != last.lead {
             let seconds_ahead = next.lead / 1_000_000_000;
             tracing::warn!(
@@ -52,8 +82,8 @@ impl StoreClock {
             );
         }
 
-        *self.0.lock() = Some(next);
-        Ok(next.lead_of(slot))
+        *self.clock.0.lock() = Some(next);
+        Ok(next)
     }
 }
 

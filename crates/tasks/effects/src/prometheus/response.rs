@@ -79,10 +79,16 @@ pub(super) fn instant(status: StatusCode, body: &[u8]) -> Result<Answer, Fault> 
     Ok(Answer { samples, warning })
 }
 
+/// The time for which the store has evaluated an instant query, if the result has a series.
+pub(super) fn time(status: StatusCode, body: &[u8]) -> Result<Option<Time>, Fault> {
+    let (data, _) = data(status, body)?;
+    let point = all_series(&data)?.into_iter().find_map(|series| series.value);
+    Ok(point.map(|(seconds, _)| to_time(seconds)))
+}
+
 pub(super) fn range(status: StatusCode, body: &[u8]) -> Result<Vec<RangeSeries>, Fault> {
-    let time = |seconds: f64| ((seconds * 1000.0).round() as Time).saturating_mul(1_000_000);
     let convert = |series: Series| {
-        let values = series.values.iter().map(|(seconds, text)| Ok((time(*seconds), number(text)?)));
+        let values = series.values.iter().map(|(seconds, text)| Ok((to_time(*seconds), number(text)?)));
         Ok(RangeSeries { values: values.collect::<Result<_, Fault>>()?, labels: TagSet::new(series.metric) })
     };
     all_series(&data(status, body)?.0)?.into_iter().map(convert).collect()
@@ -130,6 +136,10 @@ fn sample(series: Series) -> Result<Sample, Fault> {
         None => return Err(invalid("a series has no value")),
     };
     Ok(Sample { labels: TagSet::new(series.metric), value, is_histogram })
+}
+
+fn to_time(seconds: f64) -> Time {
+    ((seconds * 1000.0).round() as Time).saturating_mul(1_000_000)
 }
 
 /// Includes `NaN`, `+Inf` and `-Inf`.

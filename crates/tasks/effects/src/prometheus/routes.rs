@@ -62,7 +62,7 @@ pub struct Request {
 pub struct Reply {
     pub status: StatusCode,
     pub body: Vec<u8>,
-    /// The store's time, unless a relay has got the reply.
+    /// The header `Date`. A relay does not pass it on.
     pub(super) date: Option<Time>,
     /// Counts the body and its parsed form.
     _memory: Option<Reservation>,
@@ -373,6 +373,6 @@ async fn read_reply(mut response: Response) -> Result<Reply, Fault> {
 }
 
 fn date_of(response: &Response) -> Option<Time> {
-    let date = httpdate::parse_http_date(response.headers().get(DATE)?.to_str().ok()?).ok()?;
+    let date = http_client::date_in(response, DATE)?;
     date.duration_since(UNIX_EPOCH).ok()?.as_nanos().try_into().ok()
 }
