@@ -6,8 +6,9 @@ mod positions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 
-use connection::{Connection, Message, Response, codes};
+use connection::{Connection, Response};
 use ide::{CompletionKind, Severity};
+use lsp_server::{ErrorCode, Message};
 use lsp_types::notification::{
     DidChangeTextDocument, DidCloseTextDocument, DidOpenTextDocument, Exit, Notification, PublishDiagnostics,
 };
@@ -37,33 +38,38 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
             }
         }
 
-        let Some(Message { id, method, params }) = connection.next()? else { return Ok(true) };
-        let Some(id) = id else {
-            match method.as_str() {
-                Exit::METHOD => return Ok(phase == Phase::ShutDown),
-                _ if phase == Phase::Running => documents.handle_notification(&method, params),
-                _ => {}
+        let Some(message) = connection.next()? else { return Ok(true) };
+        let lsp_server::Request { id, method, params } = match message {
+            Message::Request(request) => request,
+            Message::Notification(notification) if notification.method == Exit::METHOD => {
+                return Ok(phase == Phase::ShutDown);
             }
-            continue;
+            Message::Notification(notification) if phase == Phase::Running => {
+                documents.handle_notification(&notification.method, notification.params);
+                continue;
+            }
+            Message::Notification(_) | Message::Response(_) => continue,
         };
 
         let response = match (method.as_str(), phase) {
-            // The response to a request. This server makes none.
-            ("", _) => continue,
             (Initialize::METHOD, Phase::New) => {
                 phase = Phase::Running;
                 let server = json!({"name": "kapacitor", "version": crate::version()});
                 Ok(json!({"capabilities": capabilities(), "serverInfo": server}))
             }
-            (_, Phase::New) => Err((codes::NOT_INITIALIZED, "the server is not initialized".to_owned())),
+            (_, Phase::New) => {
+                Err((ErrorCode::ServerNotInitialized, "the server is not initialized".to_owned()))
+            }
             (Shutdown::METHOD, Phase::Running) => {
                 phase = Phase::ShutDown;
                 Ok(Value::Null)
             }
             (_, Phase::Running) => documents.handle_request(&method, params),
-            (_, Phase::ShutDown) => Err((codes::INVALID_REQUEST, "the server has been shut down".to_owned())),
+            (_, Phase::ShutDown) => {
+                Err((ErrorCode::InvalidRequest, "the server has been shut down".to_owned()))
+            }
         };
-        connection.respond(&id, response)?;
+        connection.respond(id, response)?;
     }
 }
 
@@ -105,7 +111,7 @@ struct Documents {
 fn respond<R: Request>(params: Value, handle: impl FnOnce(R::Params) -> R::Result) -> Response {
     match serde_json::from_value(params) {
         Ok(params) => Ok(json!(handle(params))),
-        Err(error) => Err((codes::INVALID_PARAMS, error.to_string())),
+        Err(error) => Err((ErrorCode::InvalidParams, error.to_string())),
     }
 }
 
@@ -211,7 +217,7 @@ impl Documents {
                 let whole = tick::ast::Span { start: 0, end: text.len() as u32 };
                 Some(vec![TextEdit { range: range(text, whole), new_text }])
             }),
-            _ => Err((codes::METHOD_NOT_FOUND, format!("{method} is not supported"))),
+            _ => Err((ErrorCode::MethodNotFound, format!("{method} is not supported"))),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Go's `Duration.String`.
 
+use std::fmt::NumBuffer;
+
 const SECOND: u64 = 1_000_000_000;
 
 /// Formats nanoseconds as Go does: `0s`, `1.5µs`, `100ms`, `2h0m0.25s`.
@@ -32,12 +34,12 @@ pub fn write_duration(nanos: i64, mut put: impl FnMut(&str)) {
     let hours = rest / (3600 * SECOND);
     let minutes = rest / (60 * SECOND) % 60;
     if hours > 0 {
-        put(itoa::Buffer::new().format(hours));
+        put(hours.format_into(&mut NumBuffer::new()));
         put("h");
     }
 
     if hours > 0 || minutes > 0 {
-        put(itoa::Buffer::new().format(minutes));
+        put(minutes.format_into(&mut NumBuffer::new()));
         put("m");
     }
 
@@ -47,7 +49,7 @@ pub fn write_duration(nanos: i64, mut put: impl FnMut(&str)) {
 
 /// Appends `value / scale` without trailing zeros in the fraction. `scale` is a power of ten.
 fn put_fraction(mut put: impl FnMut(&str), value: u64, scale: u64) {
-    put(itoa::Buffer::new().format(value / scale));
+    put((value / scale).format_into(&mut NumBuffer::new()));
     let mut fraction = value % scale;
     if fraction == 0 {
         return;

@@ -1,7 +1,6 @@
 //! Reads and checks the definition of a topic handler, from a request or a file.
 
 use crate::go_json::member;
-use crate::json_patch::kind;
 use alert_types::HandlerSpec;
 use alerting::Topic;
 use catalog::Catalog;
@@ -51,6 +50,18 @@ pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
 
 /// The JSON keys of a handler. Responses include `link`, and clients send it back.
 const MEMBERS: [&str; 6] = ["link", "id", "topic", "kind", "options", "match"];
+
+/// Go's name for the type of a JSON value.
+fn kind(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "bool",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}
 
 /// Reads a handler. Unknown members are ignored unless they look misspelt, and null counts as missing.
 pub fn read(value: &Value) -> Result<HandlerRequest, String> {

@@ -149,17 +149,12 @@ async fn the_life_of_a_handler() {
     assert_eq!(patch("hz", to).await, (200, shown("hz", "log", json!({"path": "/tmp/hq.log"}), "")));
     for (id, body, status, error) in [
         ("none", "[]", 404, "unknown handler: \"none\""),
-        (
-            "hz",
-            r#"{"kind":"x"}"#,
-            400,
-            "invalid patch json: json: cannot unmarshal object into Go value of type jsonpatch.Patch",
-        ),
+        ("hz", r#"{"kind":"x"}"#, 400, "invalid patch json: invalid type: map, expected a sequence"),
         (
             "hz",
             r#"[{"op":"replace","path":"/nosuch/x","value":1}]"#,
             400,
-            "failed to apply patch: replace operation does not apply: doc is missing path: /nosuch/x: missing value",
+            "failed to apply patch: operation 1, at /nosuch/x: path is invalid",
         ),
         (
             "hz",

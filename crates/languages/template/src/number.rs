@@ -2,7 +2,7 @@
 //!
 //! Every function appends to a [`Sink`], so callers can fill a `String` or a `Vec<u8>`.
 
-use std::fmt::Write as _;
+use std::fmt::{NumBuffer, Write as _};
 
 pub use crate::time::{format_time_rfc3339nano, unix_seconds};
 
@@ -32,7 +32,7 @@ const SHORTEST_EXPONENT_MAX: i32 = 6;
 
 #[inline]
 pub fn format_int<S: Sink>(out: &mut S, value: i64) {
-    out.put(itoa::Buffer::new().format(value));
+    out.put(value.format_into(&mut NumBuffer::new()));
 }
 
 /// Appends nanoseconds as [`gofmt::duration`] prints them.
@@ -111,7 +111,7 @@ fn put_short<S: Sink>(out: &mut S, value: f64) -> bool {
         if value < 0.0 {
             out.put("-");
         }
-        out.put(itoa::Buffer::new().format(whole));
+        out.put(whole.format_into(&mut NumBuffer::new()));
         return true;
     }
 
@@ -293,7 +293,7 @@ impl<'t> Decimal<'t> {
             text.push(b'0');
         }
 
-        for byte in itoa::Buffer::new().format(magnitude).bytes() {
+        for byte in magnitude.format_into(&mut NumBuffer::new()).bytes() {
             text.push(byte);
         }
         text.put(out);

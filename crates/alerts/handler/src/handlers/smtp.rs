@@ -120,6 +120,18 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
+    fn the_headers_keep_domains_with_underscores() {
+        let [from, ann, bob] = ["farad@mail_relay", "ann@mail_relay", "bob@example.com"]
+            .map(|address| crate::mail::addresses::mailbox(address).expect("an address"));
+        let mail =
+            content(&service_test::sample().event, false, None).message("key", &from, vec![ann, bob], None);
+
+        let text = String::from_utf8(mail.expect("a message").formatted()).expect("text");
+        assert!(text.contains("From: farad@mail_relay\r\n"), "{text}");
+        assert!(text.contains("To: ann@mail_relay, bob@example.com\r\n"), "{text}");
+    }
+
+    #[test]
     fn only_the_details_of_an_alert_node_are_html() {
         let mailbox: Mailbox = "a@b".parse().expect("an address");
         for (node, via, details, expected) in [

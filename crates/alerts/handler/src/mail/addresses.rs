@@ -1,6 +1,6 @@
 //! Reads addresses, and lists of them, as people type them into a mail program.
 
-use lettre::address::AddressError;
+use lettre::address::{Address, AddressError};
 use lettre::message::Mailbox;
 use template::{MarkedText, Origin};
 
@@ -9,10 +9,21 @@ const SEPARATORS: [char; 3] = [',', ';', '\n'];
 /// Parses an address, which may end in a comment. As in Go, the comment in `a@example.com (Ann)` is the name.
 pub(crate) fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
     let comment = text.trim_end().strip_suffix(')').and_then(|text| text.rsplit_once('('));
-    let Some((address, comment)) = comment else { return text.parse() };
+    let Some((address, comment)) = comment else { return parse(text) };
 
-    let Mailbox { name, email } = address.trim_end().parse()?;
+    let Mailbox { name, email } = parse(address.trim_end())?;
     Ok(Mailbox { name: name.or_else(|| Some(comment.replace(char::is_control, " "))), email })
+}
+
+/// Unlike lettre, accepts underscores in the domain, which the names of internal hosts may have.
+fn parse(text: &str) -> Result<Mailbox, AddressError> {
+    let Some((before, after)) = text.rsplit_once('@') else { return text.parse() };
+    let without_underscores = after.replace('_', "x");
+    let Mailbox { name, email } = format!("{before}@{without_underscores}").parse()?;
+
+    let start = without_underscores.find(email.domain()).ok_or(AddressError::InvalidDomain)?;
+    let domain = &after[start..start + email.domain().len()];
+    Ok(Mailbox { name, email: Address::new_dangerous(email.user(), domain) })
 }
 
 /// Splits at commas, semicolons and line breaks outside of quotes and brackets, and between bare addresses.
@@ -86,7 +97,10 @@ mod tests {
 
     #[test]
     fn a_domain_may_have_an_underscore() {
-        assert_eq!(mailbox("ops@mail_relay.internal").expect("valid").email.domain(), "mail_relay.internal");
+        for text in ["on_call@mail_relay.internal", "Ops <on_call@mail_relay.internal> (night)"] {
+            assert_eq!(mailbox(text).expect(text).email.to_string(), "on_call@mail_relay.internal");
+        }
+        assert!(mailbox("ops@mail_relay\r\nBcc: other").is_err());
     }
 
     #[test]

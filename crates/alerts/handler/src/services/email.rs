@@ -12,7 +12,7 @@ use crate::{DeliveryError, FailureCause};
 use alert_types::Delivery;
 use lettre::Address;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0};
-use lettre::message::{Attachment, Mailbox, Message, MessageBuilder, MultiPart, SinglePart};
+use lettre::message::{Attachment, Mailbox, Mailboxes, Message, MultiPart, SinglePart, header};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -190,9 +190,15 @@ impl Mail {
 
         // Clients may cache inline images by their ID, so each notification has its own.
         let image_id = format!("{:016x}@farad", xxhash_rust::xxh3::xxh3_64(id.as_bytes()));
-        let builder =
-            Message::builder().from(from.clone()).subject(one_line(&self.subject)).message_id(Some(id));
-        let builder = to.into_iter().fold(builder.header(MIME_VERSION_1_0), MessageBuilder::to);
+
+        // The builder parses its addresses again, and refuses some that `mailbox` accepts. The real ones are set last.
+        let placeholder: Mailbox = "farad@localhost".parse().expect("a valid address");
+        let builder = Message::builder()
+            .from(placeholder.clone())
+            .subject(one_line(&self.subject))
+            .message_id(Some(id))
+            .header(MIME_VERSION_1_0)
+            .to(placeholder);
         let html =
             self.html.clone().map(|html| with_extras(html, self.page.as_deref(), chart.map(|_| &*image_id)));
 
@@ -218,6 +224,8 @@ impl Mail {
             }
         };
         let mut message = message.map_err(|error| DeliveryError::permanent(FAILED, error))?;
+        message.headers_mut().set(header::From::from(Mailboxes::from(from.clone())));
+        message.headers_mut().set(header::To::from(Mailboxes::from_iter(to)));
 
         for (name, value) in &self.headers {
             let name = HeaderName::new_from_ascii(name.clone())

@@ -13,7 +13,7 @@ impl<'a> InOrder<'a> {
     /// Takes the ordinals of each parent's input, which must be sorted.
     pub fn new(ordinals: impl Iterator<Item = &'a [u32]>) -> InOrder<'a> {
         let ordinals: SmallVec<&[u32], 2> = ordinals.collect();
-        InOrder { next: smallvec::from_elem(0, ordinals.len()), ordinals }
+        InOrder { next: SmallVec::from_elem(0, ordinals.len()), ordinals }
     }
 }
 

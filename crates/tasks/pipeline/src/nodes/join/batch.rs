@@ -220,9 +220,9 @@ impl MatchedRows {
     fn of(rules: &Rules, batches: &[Option<HeldBatch>]) -> MatchedRows {
         let mut zipped = MatchedRows { times: Vec::new(), rows: Vec::new(), names: Vec::new(), named: 0 };
         let len = |source: usize| batches[source].as_ref().map_or(0, |batch| batch.times.len());
-        let mut next: SmallVec<usize, 2> = smallvec::from_elem(0, batches.len());
+        let mut next: SmallVec<usize, 2> = SmallVec::from_elem(0, batches.len());
         loop {
-            let mut picked: SmallVec<Option<u32>, 2> = smallvec::from_elem(None, batches.len());
+            let mut picked: SmallVec<Option<u32>, 2> = SmallVec::from_elem(None, batches.len());
             let mut time: Option<Time> = None;
             for (source, batch) in batches.iter().enumerate() {
                 let Some(batch) = batch.as_ref() else { continue };

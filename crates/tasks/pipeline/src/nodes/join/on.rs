@@ -51,7 +51,7 @@ pub struct OnBuffer<P> {
 impl<P> OnBuffer<P> {
     pub fn new(sources: usize) -> OnBuffer<P> {
         OnBuffer {
-            marks: smallvec::from_elem(None, sources),
+            marks: SmallVec::from_elem(None, sources),
             general: VecDeque::new(),
             specific: VecDeque::new(),
         }
