@@ -112,7 +112,7 @@ fn put(
 pub fn replace(path: &Path, text: &str, backup: bool) -> io::Result<()> {
     let path = fs::canonicalize(path)?;
     let permissions = fs::metadata(&path)?.permissions();
-    let bytes = files::encode_like(&files::read(&path, files::BYTES_MAX)?, text)?;
+    let bytes = files::encode_like(&files::read(&path, files::BYTES_MAX)?, text);
     if backup {
         fs::copy(&path, with_suffix(&path, BACKUP))?;
     }

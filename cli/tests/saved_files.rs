@@ -106,7 +106,7 @@ fn other_encodings_are_named() {
     assert!(code == 0 && out.contains("CRITICAL") && err.contains("p.lp is not UTF-8"), "{err}");
     directory.write("cpu.tick", b"stream\n// K\xf6ln\n");
     let (code, _, err, _) = directory.run("vet @cpu.tick");
-    assert!(code == 3 && err.contains("it is not UTF-8: line 2 has the byte 0xF6"), "{err}");
+    assert!(code == 3 && err.contains("it is not UTF-8: line 2 has a character in another"), "{err}");
 }
 
 #[test]

@@ -215,11 +215,9 @@ fn a_typesdb_directory_may_contain_other_files() {
     drop(site.start());
 
     let log = site.log();
-    for part in [
-        "java/api.jar error=\"it is a ZIP archive, such as an Excel workbook, not text\"",
-        "README error=\"it has no types\"",
-        "typesdb has no types",
-    ] {
+    for part in
+        ["java/api.jar error=\"it is not UTF-8", "README error=\"it has no types\"", "typesdb has no types"]
+    {
         assert!(log.contains(part), "{part} is missing in\n{log}");
     }
 

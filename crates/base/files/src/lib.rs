@@ -1,5 +1,5 @@
 //! Reads files that the configuration names. Opening a pipe would wait for a writer, and a device may never end, so only
-//! regular files up to a length are read. All text that users provide is decoded by [`decode`] or a [`Decoder`].
+//! regular files up to a length are read. All text that users provide is decoded here.
 
 pub mod certificates;
 mod directory;
@@ -20,7 +20,7 @@ pub use secret::{Secret, read_secret};
 pub use setting_error::SettingError;
 pub use spaces::non_breaking_space;
 pub use syntax::SyntaxError;
-pub use text::{Decoder, EncodingError, Utf8Reader, decode, encode_like, to_utf8};
+pub use text::{Decoder, EncodingError, decode, decode_lossy, encode_like, to_utf8, utf8_reader};
 
 use std::fs::File;
 use std::io::{self, Error, Read};
@@ -46,7 +46,7 @@ pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
 
 /// Reads a certificate or key. Text around its PEM blocks may be in any encoding.
 pub fn read_pem(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    Ok(to_utf8(&read(path, BYTES_MAX)?)?.into_owned())
+    Ok(decode_lossy(&read(path, BYTES_MAX)?).as_bytes().to_vec())
 }
 
 /// Reads a path from the command line. It may be a pipe, such as the one that shells create for `<(…)`.
@@ -86,7 +86,7 @@ mod tests {
         symlink("/dev/zero", path("device")).expect("a link");
         assert!(Command::new("mkfifo").arg(path("pipe")).status().is_ok_and(|status| status.success()));
 
-        let latin = EncodingError::Legacy { line: 1, byte: 0xe4 }.to_string();
+        let latin = EncodingError { line: 1 }.to_string();
         for (name, bytes_max, expected) in [
             ("file", 4, "text"),
             ("link", 4, "text"),

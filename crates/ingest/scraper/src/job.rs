@@ -252,10 +252,7 @@ impl Job {
 
         let written = match &response {
             Ok((format, body, _)) => {
-                // The parser rejects a body that is not text.
-                let body = files::to_utf8(body).unwrap_or(Cow::Borrowed(body));
-                let text =
-                    self.without_long_lines(String::from_utf8_lossy(&body), &endpoint.address, &engine);
+                let text = self.without_long_lines(files::decode_lossy(body), &endpoint.address, &engine);
                 self.write(&engine, (labels, history), now, took, Some((*format, &text))).await
             }
             Err(_) => Ok(()),

@@ -1,7 +1,6 @@
 //! Opens the files that a run plays.
 
 use crate::table::{Columns, is_table};
-use files::Utf8Reader;
 use flate2::read::MultiGzDecoder;
 use memchr::memrchr;
 use recording::{QueryReader, StreamReader};
@@ -104,7 +103,7 @@ impl Source {
     fn of_file(file: File, name: String, bytes: u64) -> Source {
         let progress = Progress { read: Arc::default(), bytes };
         let counted = CountingReader { file, read: progress.read.clone() };
-        let input = Box::new(Utf8Reader::new(DecompressingReader {
+        let input = Box::new(files::utf8_reader(DecompressingReader {
             packed: Some(counted),
             text: Box::new(io::empty()),
         }));

@@ -39,7 +39,7 @@ pub fn directory(root: &Path, node: &Sideload) -> Result<Content, String> {
 
 /// Reads the response of an HTTP source.
 pub fn response(body: &[u8], node: &Sideload) -> Result<Content, String> {
-    Content::of_places(&files::to_utf8(body).map_err(|error| error.to_string())?, &node.keys)
+    Content::of_places(files::to_utf8(body).map_err(|error| error.to_string())?.as_bytes(), &node.keys)
 }
 
 /// Reads a table of the catalog, whose rows are the places.

@@ -146,7 +146,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
     let encoding = encoding(&call);
     let [with_details, with_summary] =
         ["details", "summary"].map(|key| query::get(call.query(), key).is_some());
-    let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(&utf8(body)?, lines);
+    let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(utf8(body)?.as_bytes(), lines);
     let ingested = ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse);
     let (ConversionStats { points, rejected, rejection, .. }, failed) = match ingested.await {
         Ok(ingested) => ingested,
@@ -187,7 +187,7 @@ async fn ingest_otlp(
     let watched = call.server.engine.expiring_measurements();
     let reader = otlp::Reader { scope_attributes, watched: &watched };
     let parse = |body: &[u8], lines: &mut Lines<'_>| {
-        if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
+        if is_json { reader.json(utf8(body)?.as_bytes(), lines) } else { reader.protobuf(body, lines) }
     };
 
     let place = destination.place();
@@ -196,7 +196,7 @@ async fn ingest_otlp(
     Ok(written)
 }
 
-fn utf8(body: &[u8]) -> Result<Cow<'_, [u8]>, Error> {
+fn utf8(body: &[u8]) -> Result<Cow<'_, str>, Error> {
     files::to_utf8(body).map_err(|error| Error::Malformed(error.to_string()))
 }
 

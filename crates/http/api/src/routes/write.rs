@@ -13,7 +13,6 @@ use crate::query;
 use crate::reply::Reply;
 use api_types::BASE;
 use engine::{WriteError, WriteReceipt};
-use files::EncodingError;
 use http::header::{CONTENT_ENCODING, EXPECT, USER_AGENT};
 use http::{HeaderName, StatusCode};
 use limits::budget::BudgetError;
@@ -51,7 +50,6 @@ enum Refusal {
     NoMemory(BudgetError),
     Unreadable(BodyError),
     Gzip(&'static str),
-    Encoding(EncodingError),
     Write(WriteError),
     Line(line::Error),
     NoDatabase,
@@ -260,10 +258,6 @@ fn explain(refusal: Refusal) -> Reply {
             Reply::text(status, &text).closing()
         }
         Refusal::Gzip(error) => bad(error),
-        Refusal::Encoding(error @ EncodingError::Binary(_)) => bad(&format!(
-            "cannot read the body: {error}. Send line protocol, plain or with Content-Encoding: gzip"
-        )),
-        Refusal::Encoding(error) => bad(&format!("cannot read the body: {error}")),
         // InfluxDB's wording, after which clients do not send the accepted points again.
         Refusal::SeriesLimit(points) => bad(&format!("partial write: {} dropped={points}", series_limit())),
         Refusal::NoDatabase => bad("database is required"),

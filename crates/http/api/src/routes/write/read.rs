@@ -89,12 +89,12 @@ impl<'r, 'e> Text<'r, 'e> {
 
     fn feed(&mut self, chunk: &[u8]) -> Result<(), Refusal> {
         self.received += chunk.len() as u64;
-        let text = self.decoder.feed(chunk).map_err(Refusal::Encoding)?;
+        let text = self.decoder.feed(chunk);
         self.parse(&text)
     }
 
     fn finish(&mut self) -> Result<(), Refusal> {
-        let rest = self.decoder.finish().map_err(Refusal::Encoding)?;
+        let rest = self.decoder.finish();
         self.parse(&rest)
     }
 
