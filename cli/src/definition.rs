@@ -14,7 +14,6 @@ use config::load_dir::{self, File, Kind};
 use config::task_file::KEYS as TASK_KEYS;
 use handler::Secrets;
 use handler::definition::KEYS as HANDLER_KEYS;
-use routing::Routes;
 use routing::secrets::{self, HIDDEN};
 use serde_json::{Map, Value, json};
 use std::path::Path;
@@ -139,14 +138,6 @@ impl Definition {
         let mut shown = Value::clone(own);
         hide(&mut shown, of_file);
         shown.as_object().map_or_else(String::new, |shown| text(self.kind, shown))
-    }
-
-    /// Takes the default urgency out of a server's routing tree if the file has none, because applying that file keeps it.
-    pub fn hide_inherited_urgency(&mut self, in_file: &Definition) {
-        if !in_file.request.contains_key(Routes::URGENCY_KEY) {
-            self.request.shift_remove(Routes::URGENCY_KEY);
-            self.text = text(self.kind, &self.request);
-        }
     }
 
     /// The file was exported from a server that hides its secrets.

@@ -216,18 +216,18 @@ fn a_handler_is_defined_as_it_was_written() {
 }
 
 #[test]
-fn added_kinds_of_warnings_fail_vet_only_if_it_is_pedantic() {
+fn warnings_fail_vet_only_if_it_is_strict() {
     let unrendered = format!("{SCRIPT}.exec('page', '{{{{ .ID }}}}')");
-    for (name, text, strict_code) in [
-        ("h.yaml", "topic: ops\nid: h\nkind: slack\ndescription: for the team\n", 0),
-        ("t.yaml", "template-id: t\ndescription: for the team\n", 0),
-        ("kafka.yaml", "topic: orders\nkind: compacted\n", 0),
-        ("cpu.tick", &unrendered, 0),
-        ("cpu.tick", &format!("{SCRIPT}var unused = 1"), 1),
+    for (name, text) in [
+        ("h.yaml", "topic: ops\nid: h\nkind: slack\ndescription: for the team\n"),
+        ("t.yaml", "template-id: t\ndescription: for the team\n"),
+        ("kafka.yaml", "topic: orders\nkind: compacted\n"),
+        ("cpu.tick", &unrendered),
+        ("cpu.tick", &format!("{SCRIPT}var unused = 1")),
     ] {
         let directory = Directory::new();
         directory.write(name, text);
-        for (command, expected) in [("vet @", 0), ("vet -strict @", strict_code), ("vet -pedantic @", 1)] {
+        for (command, expected) in [("vet @", 0), ("vet -strict @", 1), ("vet -pedantic @", 1)] {
             let (code, out, ..) = directory.run(command);
             assert!(code == expected && out.contains("warning"), "{command}: {text}: {code}\n{out}");
         }

@@ -2,7 +2,7 @@
 //! commands in order, and the responses of Kapacitor 1.5.7. Guides that depend on the clock are in
 //! `guides/clock.rs`, those with user-defined functions in `guides/functions.rs`, and those with a real InfluxDB in
 //! `guides/batch.rs` and `guides/continuous_queries.rs`. `guides/manual.rs` follows pages of our own manual,
-//! `guides/migration.rs` its migration guide, and `guides/shipped.rs` those of the last release.
+//! and `guides/migration.rs` its migration guide.
 
 mod batch;
 mod clock;
@@ -14,7 +14,6 @@ mod migration;
 pub mod receiver;
 mod run;
 mod script;
-mod shipped;
 
 use std::collections::BTreeSet;
 

@@ -10,7 +10,6 @@ mod end_to_end;
 mod enterprise;
 mod guides;
 mod inputs;
-mod interface;
 mod library;
 mod links;
 mod migration;

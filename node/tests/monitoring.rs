@@ -27,27 +27,10 @@ fn promtool(arguments: &[&str], input: &str) -> Option<(bool, String)> {
     ))
 }
 
-/// The deprecated metrics, each with its replacement.
-fn deprecated() -> Vec<[String; 2]> {
-    source::captures(r"(?m)^# HELP (\w+) Deprecated: use (\w+)\.$", &scenario::observed().metrics)
-}
-
 #[test]
-fn promtool_objects_only_to_released_names_that_have_a_replacement() {
-    let scrape = &scenario::observed().metrics;
-    let Some((_, report)) = promtool(&["check", "metrics"], scrape) else { return };
-    let deprecated = deprecated();
-    let reported: BTreeSet<&str> = report.lines().filter_map(|line| line.split(' ').next()).collect();
-    let expected: BTreeSet<&str> = deprecated.iter().map(|[name, _]| name.as_str()).collect();
-    assert_eq!(reported, expected, "{report}");
-
-    let released = source::read("node/tests/interface/08c927d9/metrics.txt");
-    let samples = |name: &str| source::captures::<1>(&format!(r"(?m)^{name}([{{ ].*)$"), scrape);
-    for [name, replacement] in &deprecated {
-        assert!(released.contains(&format!("\n{name} ")), "{name} was never released");
-        assert!(!samples(name).is_empty(), "{name} has no samples");
-        assert_eq!(samples(name), samples(replacement), "{name}");
-    }
+fn promtool_accepts_all_metrics() {
+    let Some((success, report)) = promtool(&["check", "metrics"], scenario::scrape()) else { return };
+    assert!(success, "{report}");
 }
 
 #[test]
@@ -60,11 +43,7 @@ fn the_rules_pass_their_tests() {
 
 #[test]
 fn the_rules_and_the_dashboard_query_only_current_metrics() {
-    let mut current: BTreeSet<String> = metrics::server().into_iter().map(|family| family.name).collect();
-    for [name, _] in deprecated() {
-        current.remove(&name);
-    }
-
+    let current: BTreeSet<String> = metrics::server().into_iter().map(|family| family.name).collect();
     for file in [RULES, DASHBOARD] {
         let names = source::captures::<1>(r"\b((?:farad|process)_\w+)", &source::read(file));
         assert!(!names.is_empty(), "{file} queries nothing");

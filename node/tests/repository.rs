@@ -266,14 +266,10 @@ const PICTURES: &str = "docs/manual/pictures/";
 /// Data directories that released builds wrote.
 const STORED: &str = "tools/upgrade/stored/";
 
-/// The examples and the manual that the last release shipped.
-const SHIPPED: &str = "tools/upgrade/shipped.tar.gz";
-
 /// The reason why a file does not belong in the repository.
 fn unfit(name: &str, contents: &[u8]) -> Option<&'static str> {
     let is_picture = name.starts_with(PICTURES) && contents.starts_with(b"\x89PNG\r\n");
-    let is_archive = (name.starts_with(STORED) && contents.starts_with(b"\xfd7zXZ"))
-        || (name == SHIPPED && contents.starts_with(b"\x1f\x8b"));
+    let is_archive = name.starts_with(STORED) && contents.starts_with(b"\xfd7zXZ");
     match contents {
         _ if contents.contains(&0) && !is_picture && !is_archive => Some("is binary"),
         _ if contents.len() > BYTES_MAX => Some("is too large"),

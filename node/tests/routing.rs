@@ -80,38 +80,40 @@ fn an_export_has_no_secrets_and_applies_without_a_change() {
 }
 
 #[test]
-fn the_default_urgency_is_exported_and_a_file_that_inherits_it_gets_a_notice() {
+fn a_file_without_a_default_urgency_has_alertmanagers_and_lowers_no_priority() {
     const PAGER: &str = "route: {receiver: r}
 receivers: [{name: r, opsgenie_configs: [{api_url: 'http://127.0.0.1:1', api_key: first}]}]
 ";
     let site = Site::new();
-    let _server = site.start();
+    let server = site.start();
     let directory = |name: &str| site.path(name).display().to_string();
     let diff = |name: &str| site.try_kapacitor(&["diff", "-f", &directory(name)]);
-    let notice = |tree: &str| {
-        let ran = site.try_kapacitor(&["routes", "apply", &site.save("in/routes/alertmanager.yml", tree)]);
-        assert!(ran.success, "{ran:?}");
-        ran.stderr
+    let apply =
+        |tree: &str| site.try_kapacitor(&["routes", "apply", &site.save("in/routes/alertmanager.yml", tree)]);
+    let has_urgency = |urgency: &str| {
+        let tree: serde_json::Value =
+            serde_json::from_str(&server.request("GET", "/kapacitor/v1/alerts/routes", "").body).unwrap();
+        tree["default-urgency"] == urgency
     };
-    assert_eq!(notice(&TREE.replace("URL", "http://127.0.0.1:1")), "");
 
-    for urgency in ["alertmanager", "level"] {
-        // The choice outlasts the tree that made it.
-        let line = format!("default_urgency: {urgency}");
-        assert_eq!(notice(&format!("{line}\n{PAGER}")), "");
-        site.kapacitor(&["routes", "delete"]);
-        assert!(notice(PAGER).contains(&format!("add {line}")));
+    let applied = apply(PAGER);
+    assert!(applied.success && applied.stderr.is_empty() && has_urgency("alertmanager"), "{applied:?}");
+    assert!(!site.kapacitor(&["routes", "show"]).contains("default_urgency"));
 
-        site.kapacitor(&["export", &directory(urgency)]);
-        let exported = std::fs::read_to_string(site.path(urgency).join("routes/alertmanager.yml"));
-        assert!(exported.expect("exported").contains(&line));
-        assert!(site.kapacitor(&["routes", "show"]).contains(&line));
-        assert!(diff(urgency).success && diff("in").success);
-    }
+    assert!(apply(&format!("default_urgency: level\n{PAGER}")).success);
+    site.kapacitor(&["export", &directory("out")]);
+    let exported = std::fs::read_to_string(site.path("out/routes/alertmanager.yml")).unwrap();
+    assert!(exported.contains("default_urgency: level") && diff("out").success);
 
-    assert!(diff("alertmanager").stdout.contains("-default_urgency: level"));
-    site.save("in/routes/alertmanager.yml", &PAGER.replace("first", "second"));
-    assert!(diff("in").stdout.contains("Secrets in "));
+    let refused = apply(PAGER);
+    assert!(
+        !refused.success && refused.stderr.contains("add the line default_urgency: level"),
+        "{refused:?}"
+    );
+    assert!(has_urgency("level"));
+
+    site.kapacitor(&["routes", "delete"]);
+    assert!(apply(PAGER).success && has_urgency("alertmanager") && diff("in").success);
 }
 
 #[test]

@@ -1,8 +1,8 @@
-"""Pins what receivers are sent.
+"""Records what receivers are sent.
 
     payloads.py [--bin DIR]
 
-Appends the kinds that have no pins yet to payloads/SCENARIO.txt. Existing pins never change. Each message is a section
+Rewrites the snapshots in payloads/SCENARIO.txt. Each message is a section
 `[KIND STEP NUMBER]`, with a line `FIELD = JSON` for each value.
 """
 
@@ -14,7 +14,6 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -24,16 +23,6 @@ from servers import Failure, current_binaries, wait_until
 # Recording does not know how many messages to wait for.
 RECORDING_STEP_SECONDS = 5
 STEP_TIMEOUT_SECONDS = 60
-
-
-@dataclass(frozen=True)
-class Change:
-    # For the start of a line that `differences` reports. It should include the new value.
-    pattern: str
-    reason: str
-
-
-INTENDED_CHANGES: list[Change] = []
 
 # What differs between two runs of one build, with its placeholder. The patterns apply to `FIELD = JSON`.
 VOLATILE = {
@@ -61,7 +50,6 @@ Payloads = dict[MessageId, Fields]
 
 
 def lines_of(value: Any, path: str = "") -> Iterator[str]:
-    """The length of a list is pinned too: another recipient or alert is not an added field."""
     if isinstance(value, dict) and value:
         for key, item in sorted(value.items()):
             yield from lines_of(item, f"{path}.{key}" if path else key)
@@ -126,10 +114,9 @@ def observe(scenario: Scenario, binaries: Path, awaited: Payloads | None = None)
 
 
 def field_differences(pinned: Fields, sent: Fields) -> Iterator[str]:
-    for field, value in pinned.items():
-        has_gained_fields = value == "{}" and any(other.removeprefix("len(").startswith(f"{field}.") for other in sent)
-        if sent.get(field) != value and not has_gained_fields:
-            yield f"{field}: {sent.get(field, 'missing')}, pinned {value}"
+    for field in pinned | sent:
+        if sent.get(field) != pinned.get(field):
+            yield f"{field}: {sent.get(field, 'missing')}, pinned {pinned.get(field, 'without it')}"
 
 
 def differences(scenario: Scenario, pinned: Payloads, sent: Payloads) -> Iterator[str]:
@@ -147,12 +134,10 @@ def record(scenario: Scenario, binaries: Path) -> None:
     if unstable := [*differences(scenario, sent, observe(scenario, binaries, sent))]:
         raise Failure("\n".join(["two runs differ; see VOLATILE:", *unstable]))
 
-    with file_of(scenario).open("a") as file:
-        new_kinds = {key.kind for key in sent} - {key.kind for key in pins_of(scenario)}
-        for key in sorted((key for key in sent if key.kind in new_kinds), key=lambda key: key.kind):
+    with file_of(scenario).open("w") as file:
+        for key in sorted(sent, key=lambda key: key.kind):
             file.write(f"\n{key}\n")
             file.writelines(f"{field} = {value}\n" for field, value in sent[key].items())
-    print(f"{scenario.name}: pinned {', '.join(sorted(new_kinds)) or 'nothing new'}")
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-"""Every kind of receiver is still sent what the releases sent it.
+"""Every kind of receiver is sent exactly what its snapshot has.
 
 Takes the binaries from the directory in FARAD_BIN; the default is the debug directory of Cargo.
 """
@@ -8,7 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from payload_scenarios import SCENARIOS, STEPS, Scenario
-from payloads import INTENDED_CHANGES, MessageId, Payloads, differences, fields_of, observe, pins_of
+from payloads import MessageId, Payloads, differences, fields_of, observe, pins_of
 from servers import REPOSITORY, current_binaries
 
 
@@ -34,15 +34,12 @@ def check(scenario: Scenario) -> list[str]:
 
 
 class PinnedPayloads(unittest.TestCase):
-    def test_receivers_get_what_the_releases_sent(self) -> None:
+    def test_receivers_get_what_the_snapshots_have(self) -> None:
         with ThreadPoolExecutor(len(SCENARIOS)) as pool:
             found = [line for lines in pool.map(check, SCENARIOS) for line in lines]
 
-        unintended = [line for line in found if not any(re.match(change.pattern, line) for change in INTENDED_CHANGES)]
-        if unintended:
-            self.fail("\n".join(["Restore these payloads, or add to INTENDED_CHANGES. Do not edit the pins.", *unintended]))
-        for change in INTENDED_CHANGES:
-            self.assertTrue(any(re.match(change.pattern, line) for line in found), f"{change} no longer applies")
+        if found:
+            self.fail("\n".join(["If these changes are intended, run payloads.py, and update the changelog.", *found]))
 
     def test_every_registered_kind_is_pinned(self) -> None:
         for scenario in SCENARIOS:
@@ -54,20 +51,20 @@ class PinnedPayloads(unittest.TestCase):
                     pinned = {key.kind for key in pins_of(scenario) if key.step == step}
                     self.assertEqual(kinds - pinned, set(), "see 'Payloads' in tools/upgrade/README.md")
 
-    def test_only_added_fields_pass(self) -> None:
+    def test_any_difference_fails(self) -> None:
         def payloads(*messages: object) -> Payloads:
             return {MessageId("post", "warning", number): fields_of(message) for number, message in enumerate(messages)}
 
         def passes(*messages: object) -> bool:
-            return not any(differences(SCENARIOS[0], payloads(released), payloads(*messages)))
+            return not any(differences(SCENARIOS[0], payloads(pinned), payloads(*messages)))
 
-        released = {"count": 1, "to": [{"name": "a"}], "tags": {}}
-        self.assertTrue(passes({"count": 1, "to": [{"name": "a", "new": 1}], "tags": {"new": 1}, "new": 1}))
+        pinned = {"count": 1, "to": [{"name": "a"}], "tags": {}}
+        self.assertTrue(passes(pinned))
 
         self.assertFalse(passes())
-        self.assertFalse(passes(released, released))
-        for change in ({"count": 2}, {"count": "1"}, {"count": True}, {"to": [{}]}, {"to": 2 * [{"name": "a"}]}, {"tags": None}):
-            self.assertFalse(passes(released | change), change)
+        self.assertFalse(passes(pinned, pinned))
+        for change in ({"count": 2}, {"count": "1"}, {"new": 1}, {"to": [{}]}, {"to": 2 * [{"name": "a"}]}, {"tags": None}):
+            self.assertFalse(passes(pinned | change), change)
 
 
 if __name__ == "__main__":

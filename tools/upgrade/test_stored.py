@@ -32,23 +32,23 @@ class StoredDirectories(unittest.TestCase):
             with self.subTest(name):
                 check.result()
 
-    def test_an_installation_with_a_tree_keeps_its_default_urgency_until_it_opts_in(self):
+    def test_a_stored_tree_keeps_its_default_urgency_until_a_file_states_another(self):
         with stored.unpacked(archive("9233c7a7-single")) as installation:
             installation.start(BINARIES)
             server = installation.servers[0]
             pager = {"name": "unused", "opsgenie_configs": [{"api_url": installation.services.url, "api_key": "key"}]}
             plain = {"route": {"receiver": "none"}, "receivers": [{"name": "none"}, pager]}
 
-            def notice(config):
-                return server.call("PUT", "/alerts/routes", {"config": config}).json().get("notice")
+            def urgency():
+                return server.call("GET", "/alerts/routes").json()["default-urgency"]
 
-            wait_until("the urgency is kept", lambda: server.call("GET", "/alerts/routes").json()["default-urgency"] == "level")
-            server.call("DELETE", "/alerts/routes")
-            server.stop()
-            server.start(BINARIES)
-            self.assertIn("add default_urgency: level", notice(plain))
-            self.assertIsNone(notice(plain | {"default_urgency": "alertmanager"}))
-            self.assertIn("add default_urgency: alertmanager", notice(plain))
+            wait_until("the urgency is kept", lambda: urgency() == "level")
+            with self.assertRaisesRegex(Failure, "add the line default_urgency: level"):
+                server.call("PUT", "/alerts/routes", {"config": plain})
+            self.assertEqual(urgency(), "level")
+
+            server.call("PUT", "/alerts/routes", {"config": plain | {"default_urgency": "alertmanager"}})
+            self.assertEqual(urgency(), "alertmanager")
 
     def test_the_check_notices_lost_state(self):
         with stored.unpacked(archive("08c927d9-single")) as installation:

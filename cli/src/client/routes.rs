@@ -112,7 +112,7 @@ impl Client {
         }
     }
 
-    /// Returns the server's errors and warnings for these definitions. Older servers and Kapacitor return none.
+    /// Returns the server's errors and warnings for these definitions. Kapacitor returns none.
     pub fn check(&self, definitions: &Value) -> Result<Refusals, ClientError> {
         match self.post(&format!("{BASE}/check"), definitions) {
             Ok(response) => decode(response),
@@ -125,7 +125,7 @@ impl Client {
         }
     }
 
-    /// The definitions that come from the server's load directory. Older servers and Kapacitor return none.
+    /// The definitions that come from the server's load directory. Kapacitor returns none.
     pub fn loaded_files(&self) -> Result<Vec<LoadedFile>, ClientError> {
         match self.get::<LoadedFiles>(&format!("{BASE}/load"), &[]) {
             Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(Vec::new()),

@@ -238,7 +238,7 @@ fn compare(
         definitions.iter().map(|new| (new.kind, new.id.clone())).collect();
     let mut changes = Vec::new();
     for mut new in definitions {
-        let mut old = server::find(&session.client, new.kind, &new.id)?;
+        let old = server::find(&session.client, new.kind, &new.id)?;
         if new.kind == DefinitionKind::Silence && silence::is_expired(&new.id, &new.request) {
             changes.extend(old.map(Change::Delete));
             continue;
@@ -253,12 +253,8 @@ fn compare(
         // The server hides its secrets, so only it can compare them.
         if new.kind == DefinitionKind::Routes {
             let checked = session.client.set_routes(&new.request.clone().into(), true)?;
-            print_warnings(session, &new.path, checked.notice.as_slice())?;
             if !checked.changed {
                 continue;
-            }
-            if let Some(old) = &mut old {
-                old.hide_inherited_urgency(&new);
             }
         } else if let Some(old) = &old {
             let has_secrets = new.hide_secrets(old);
@@ -320,7 +316,7 @@ fn prunable(
     Ok(deleted)
 }
 
-/// Whether the handler's secrets differ from the server's. Always false for releases that cannot compare them.
+/// Whether the handler's secrets differ from the server's. Always false for Kapacitor, which cannot compare them.
 fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<bool, Failure> {
     match session.client.check(&json!({ "handlers": [handler.request] })) {
         Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => {

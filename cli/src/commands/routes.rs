@@ -81,7 +81,6 @@ fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), 
     print_warnings(session, path, &warnings)?;
 
     let applied = session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)?;
-    print_warnings(session, path, applied.notice.as_slice())?;
     let result = if !applied.changed {
         "nothing to change"
     } else if is_dry_run {

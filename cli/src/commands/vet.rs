@@ -19,21 +19,10 @@ use crate::vars::Format;
 use gofmt::flags::{self, Flag, Kind};
 
 const FLAGS: &[Flag] = &[
-    Flag {
-        name: "strict",
-        kind: Kind::Switch,
-        doc: "Also exit with 1 for the warnings V001 to V018, and for those in named YAML or JSON files.",
-    },
-    Flag {
-        name: "pedantic",
-        kind: Kind::Switch,
-        doc: "Also exit with 1 for any warning, including kinds that future releases add.",
-    },
+    Flag { name: "strict", kind: Kind::Switch, doc: "Also exit with 1 for any warning." },
+    Flag { name: "pedantic", kind: Kind::Switch, doc: "The same as -strict." },
     JSON,
 ];
-
-/// The last code that fails `-strict`. It never changes, so that an upgrade does not fail a build that passed.
-const STRICT_CODE_MAX: &str = "V018";
 
 pub(super) const VET: Command = Command {
     name: "vet",
@@ -63,19 +52,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return Err(Failure::Arguments("Must provide a script, or a directory with scripts.".to_owned()));
     }
 
-    let fails = |severity: Severity, is_strict_kind: bool| {
-        severity == Severity::Error || parsed.on("pedantic") || (parsed.on("strict") && is_strict_kind)
-    };
+    let is_strict = parsed.on("strict") || parsed.on("pedantic");
+    let fails = |severity: Severity| severity == Severity::Error || is_strict;
     let mut has_failure = false;
     let mut rows = Vec::new();
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
             if is_definition(&name) {
                 let is_named = name == *path;
-                for definitions::Finding { severity, message, is_strict } in
+                for definitions::Finding { severity, message } in
                     definitions::findings(&name, &text, is_named)
                 {
-                    has_failure |= fails(severity, is_strict);
+                    has_failure |= fails(severity);
                     if session.json {
                         rows.push(file_row(&name, severity, &message))
                     } else {
@@ -91,7 +79,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             }
 
             for found in ide::diagnostics(&text) {
-                has_failure |= fails(found.severity, found.code <= STRICT_CODE_MAX);
+                has_failure |= fails(found.severity);
                 if session.json {
                     rows.push(row(&name, &text, &found))
                 } else {

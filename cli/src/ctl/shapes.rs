@@ -21,7 +21,6 @@ pub struct Cluster {
     pub shards: Vec<ShardView>,
     pub epoch: u64,
     pub replication_factor: u32,
-    /// Servers of cluster version 2 do not report it.
     pub cluster_version: Option<ClusterVersion>,
     pub trial: bool,
 }

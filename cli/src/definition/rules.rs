@@ -37,7 +37,7 @@ pub fn text(mut file: RuleFile) -> String {
     config::rule_file::header(&file) + &write_yaml(&json!({"groups": file.groups}))
 }
 
-/// The stores and files of a server. Kapacitor and earlier releases have none.
+/// The stores and files of a server. Kapacitor has none.
 pub fn on_server(client: &Client) -> Result<RuleFiles, ClientError> {
     match client.json(&format!("{BASE}/rules"), &[]) {
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(RuleFiles::default()),

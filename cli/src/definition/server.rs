@@ -110,9 +110,9 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
     Definition { path, failure: if is_stopped { error } else { String::new() }, is_outdated, ..found }
 }
 
-/// States the default urgency, so that the tree means the same on any server. Older servers do not report it.
+/// States a default urgency other than Alertmanager's, which a stored tree may have without the key.
 fn with_urgency(mut tree: Map<String, Value>, urgency: &str) -> Map<String, Value> {
-    if !urgency.is_empty() {
+    if urgency == "level" {
         let position = tree.keys().position(|key| key == Routes::URGENCY_KEY).unwrap_or(0);
         tree.shift_insert(position, Routes::URGENCY_KEY.to_owned(), json!(urgency));
     }

@@ -24,10 +24,8 @@ pub fn of_server(id: &str, mut shown: Map<String, Value>) -> Option<Map<String, 
         return None;
     }
 
-    // Earlier releases show only the next window.
-    let first = |name: &str| time(&shown, &format!("first-{name}")).or_else(|_| time(&shown, name)).ok();
-    let start = first("start")?;
-    let end = first("end")?;
+    let start = time(&shown, "first-start").ok()?;
+    let end = time(&shown, "first-end").ok()?;
     shown.retain(|name, _| KEYS.contains(&name.as_str()));
     shown.insert("duration".to_owned(), json!(format_influx(end.checked_sub(start)?)));
 

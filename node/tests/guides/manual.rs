@@ -62,7 +62,7 @@ pages! {
 pub const MANUAL_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
 
 /// The Markdown files in a directory and its subdirectories.
-pub fn pages_in(directory: &Path) -> Vec<PathBuf> {
+fn pages_in(directory: &Path) -> Vec<PathBuf> {
     let mut pages = Vec::new();
     for entry in std::fs::read_dir(directory).expect("a manual") {
         let path = entry.expect("a readable directory").path();
@@ -106,7 +106,7 @@ fn sequence_up_to(page: &Path) -> Vec<PathBuf> {
 }
 
 /// The blocks of a page, after those of the pages that it continues.
-pub fn blocks_up_to(page: &Path) -> Vec<Block> {
+fn blocks_up_to(page: &Path) -> Vec<Block> {
     sequence_up_to(page).iter().flat_map(|page| blocks_of(page)).collect()
 }
 
@@ -175,7 +175,7 @@ fn follow(name: &str) {
     follow_blocks(&blocks_up_to(&path_of(name)));
 }
 
-pub fn follow_blocks(blocks: &[Block]) {
+fn follow_blocks(blocks: &[Block]) {
     let needs_curl = blocks.iter().any(|block| block.text.contains("curl "));
     if needs_curl && !test_support::has_program("curl", "curl", &["--version"]) {
         return;

@@ -1,7 +1,6 @@
 //! The commands and flags of the programs, from their help output and shell completion.
 
 use super::source::captures;
-use super::{ANY, Facts};
 use crate::support::client;
 use std::process::{Command, Stdio};
 use std::sync::{Once, OnceLock};
@@ -81,40 +80,4 @@ pub fn helps() -> &'static [Help] {
         }
         helps
     })
-}
-
-/// Commands, subcommands, and flags with their kind.
-pub fn facts() -> Facts {
-    let mut facts = Facts::new();
-    for help in helps() {
-        let title = help.title();
-        let listed = captures(r"(?m)^  (-[A-Za-z][\w-]*)( \w+)?(?:\t|$)", &help.text);
-        for [flag, value] in &listed {
-            facts.insert(format!("{title} {flag} {}", if value.is_empty() { "switch" } else { "value" }));
-        }
-
-        // Short forms of flags are not listed.
-        let unlisted =
-            help.completions("-").into_iter().filter(|flag| listed.iter().all(|[name, _]| name != flag));
-        facts.extend(unlisted.map(|flag| format!("{title} {flag}{ANY}")));
-
-        if !["", "help"].contains(&help.command.as_str()) {
-            add_subcommands(&mut facts, help, "");
-        }
-        facts.insert(title);
-    }
-    facts
-}
-
-fn add_subcommands(facts: &mut Facts, help: &Help, words: &str) {
-    for word in help.completions(words) {
-        facts.insert(format!("{} {words}{word}", help.title()));
-        add_subcommands(facts, help, &format!("{words}{word} "));
-    }
-}
-
-/// The environment variables in the exporter's help.
-pub fn exporter_variables() -> Facts {
-    let help = helps().iter().find(|help| help.program == EXPORTER).expect("the exporter's help");
-    captures(r"(?m)^  ([A-Z][A-Z_]+)\b", &help.text).iter().map(|[name]| format!("exporter {name}")).collect()
 }

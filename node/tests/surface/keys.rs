@@ -1,6 +1,5 @@
 //! The configuration keys, from their declarations in the `config` crate.
 
-use super::Facts;
 use config::tables::UdfFunction;
 use config::{Config, Environment, Field, Origin, Problem, Search, Setting, Shape, Table};
 use std::io::Write;
@@ -124,43 +123,4 @@ pub fn is_read(variable: &str) -> bool {
     assert!(load(&Environment::default()).is_ok_and(|loaded| loaded.warnings.is_empty()));
     let is_unknown = |warning: &Problem| matches!(warning.origin, Origin::Variable(_));
     !load(&[(variable, "x")].into_iter().collect()).is_ok_and(|loaded| loaded.warnings.iter().any(is_unknown))
-}
-
-/// Keys with their types and other spellings, and the sections that the API may override.
-pub fn facts() -> Facts {
-    let mut facts = Facts::new();
-    for section in sections() {
-        let dot = if section.path.is_empty() { "" } else { "." };
-        let path = format!("{}{}{dot}", section.path, if section.is_list { "[]" } else { "" });
-        if section.field.is_some_and(|field| field.overridable) {
-            facts.insert(format!("{} can be overridden", section.path));
-        }
-        for key in &section.keys {
-            let names = [Some(key.name.as_str()), key.field.alias].into_iter().flatten();
-            facts.extend(names.map(|name| format!("{path}{name} {}", key.kind)));
-        }
-    }
-    facts
-}
-
-/// The variables of all keys that the configuration does read, in each spelling that it accepts.
-pub fn variables() -> Facts {
-    let mut spellings = Vec::new();
-    for section in sections() {
-        let first = format!("KAPACITOR_{}_0_", variable_part(&section.path));
-        for key in &section.keys {
-            let Some(variable) = &key.variable else { continue };
-            let indexed = (key.kind == "string list").then(|| format!("{variable}_0"));
-            for variable in std::iter::once(variable.clone()).chain(indexed) {
-                if let Some(rest) = variable.strip_prefix(&first).filter(|_| section.is_list) {
-                    // The only element needs no index, and Kapacitor doubles the underscore of some keys.
-                    spellings.push(format!("{}{rest}", first.replace("_0_", "_")));
-                    spellings.push(format!("{first}_{rest}"));
-                }
-                spellings.push(variable);
-            }
-        }
-    }
-
-    spellings.into_iter().filter(|name| is_read(name)).map(|name| format!("server {name}")).collect()
 }

@@ -1,7 +1,7 @@
 //! The Prometheus metrics of the server, from a real scrape, and of the exporter, from its declarations.
 
+use super::scenario;
 use super::source::{captures, code, files};
-use super::{Facts, scenario};
 
 pub struct Family {
     pub name: String,
@@ -13,7 +13,7 @@ pub struct Family {
 
 /// In the order of `/metrics`.
 pub fn server() -> Vec<Family> {
-    let scrape = &scenario::observed().metrics;
+    let scrape = scenario::scrape();
     let declared = captures(r"(?m)^# HELP (\S+) ?(.*)\n# TYPE \S+ (\w+)$", scrape);
     let family = |[name, help, kind]: [String; 3]| {
         let sample = scrape
@@ -54,13 +54,4 @@ pub fn exporter() -> Vec<Family> {
         }
     }
     families
-}
-
-pub fn facts() -> Facts {
-    let mut facts = Facts::new();
-    for Family { name, kind, labels, .. } in server().into_iter().chain(exporter()) {
-        facts.insert(format!("{name} {kind}"));
-        facts.extend(labels.iter().flatten().map(|label| format!("{name} label {label}")));
-    }
-    facts
 }

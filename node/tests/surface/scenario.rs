@@ -1,16 +1,17 @@
-//! Runs `scenario.txt` against a real one-member cluster, and records what the server and the programs return.
+//! Runs `scenario.txt` against a real one-member cluster, so that its metrics have samples. Each operation of the API must
+//! succeed in it.
 
-use super::commands::program;
 use super::routes::{Operation, operations};
-use super::{Facts, add_fields, source};
+use super::source;
 use crate::support::{LIMIT, Server, Site, free_port};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 const SCENARIO: &str = "node/tests/surface/scenario.txt";
 
-/// Operations with a JSON response that the scenario cannot obtain. Their fields are pinned as declared.
+/// Operations with a JSON response that the scenario cannot obtain.
 const UNREACHABLE: [&str; 5] = [
     // Needs a trial, in which nothing is delivered.
     "POST /kapacitor/v1/trial/end",
@@ -18,23 +19,12 @@ const UNREACHABLE: [&str; 5] = [
     "POST /kapacitor/v1/cluster/members",
     // Needs a lost shard.
     "POST /kapacitor/v1/cluster/shards/recover",
-    // These two are pinned as routes.
+    // These two describe the routes.
     "GET /kapacitor/v1/openapi.json",
     "GET /kapacitor/v1/:routes",
 ];
 
-#[derive(Default)]
-pub struct Observations {
-    pub openapi: Value,
-    /// The status and the fields of each response.
-    pub responses: Facts,
-    /// The exit code of each command, and the fields of its output if that is JSON.
-    pub results: Facts,
-    /// A scrape after the last step.
-    pub metrics: String,
-}
-
-/// A request or a command, with the lines below it.
+/// A request or a file, with the lines below it.
 #[derive(Default)]
 struct Step<'a> {
     line: &'a str,
@@ -43,14 +33,14 @@ struct Step<'a> {
     captures: Vec<(&'a str, &'a str)>,
 }
 
-/// The scenario runs once for all tests.
-pub fn observed() -> &'static Observations {
-    static OBSERVED: OnceLock<Observations> = OnceLock::new();
-    OBSERVED.get_or_init(run)
+/// `/metrics` after the last step. The scenario runs once for all tests.
+pub fn scrape() -> &'static str {
+    static SCRAPE: OnceLock<String> = OnceLock::new();
+    SCRAPE.get_or_init(run)
 }
 
-/// A member that waits for `members` to bootstrap a cluster. It acts as its own InfluxDB and Prometheus, which reject all queries.
-fn start(members: u32) -> (Site, Server) {
+/// The server acts as its own InfluxDB and Prometheus, which reject all queries.
+fn start() -> (Site, Server) {
     let site = Site::new();
     let load = site.path("load");
     let replay = site.path("replay");
@@ -61,7 +51,7 @@ fn start(members: u32) -> (Site, Server) {
     let rpc = free_port();
     let udp = free_port();
     site.configure(&format!(
-        "[cluster]\nenabled = true\nbind-address = '127.0.0.1:{gossip}'\nbootstrap-expect = {members}\nshards = 2\n\
+        "[cluster]\nenabled = true\nbind-address = '127.0.0.1:{gossip}'\nbootstrap-expect = 1\nshards = 2\n\
          shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n\
          [rpc]\nbind-address = '127.0.0.1:{rpc}'\n\
          [[udp]]\nenabled = true\nbind-address = '127.0.0.1:{udp}'\ndatabase = 'db'\n\
@@ -89,23 +79,15 @@ fn steps(scenario: &str) -> Vec<Step<'_>> {
     steps
 }
 
-fn run() -> Observations {
-    let (site, server) = start(1);
-    let (waiting, _waiting_server) = start(3);
+fn run() -> String {
+    let (site, server) = start();
     let openapi = server.request("GET", "/kapacitor/v1/openapi.json", "").body;
     let openapi: Value = serde_json::from_str(&openapi).expect("the OpenAPI description");
     let operations = operations(&openapi);
-    let url = |port: u16| format!("http://127.0.0.1:{port}");
     let scenario = source::read(SCENARIO);
 
-    let mut variables = vec![
-        ("DIR", site.path("").display().to_string()),
-        ("URL", url(site.port())),
-        ("WAITING", url(waiting.port())),
-        ("CLOSED", url(free_port())),
-    ];
-
-    let mut observed = Observations::default();
+    let mut variables = vec![("DIR", site.path("").display().to_string())];
+    let mut succeeded = BTreeSet::new();
     for step in steps(&scenario) {
         let expand = |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);
         let line = variables.iter().fold(step.line.to_owned(), expand);
@@ -115,15 +97,13 @@ fn run() -> Observations {
             let path = site.path(target);
             std::fs::create_dir_all(path.parent().expect("a directory")).expect("created");
             std::fs::write(path, content.replace("\\n", "\n")).expect("written");
-        } else if first == "run" {
-            let name = step.line.trim_start_matches("run ");
-            run_command(&mut observed.results, &site, name, rest);
         } else {
             let (status, body) = request(&server, &step, first, target, content);
             let path = target.split('?').next().unwrap_or_default();
             let operation = operations.iter().find(|operation| operation.matches(first, path));
-            let name = operation.map_or_else(|| format!("{first} {path}"), Operation::name);
-            let prefix = format!("{name} {status}");
+            if (200..300).contains(&status) {
+                succeeded.extend(operation.map(Operation::name));
+            }
 
             for (name, pointer) in &step.captures {
                 let value = body.as_ref().and_then(|body| body.pointer(pointer)?.as_str());
@@ -132,17 +112,11 @@ fn run() -> Observations {
                     value.unwrap_or_else(|| panic!("{line}: no {pointer} in {body:?}")).to_owned(),
                 ));
             }
-
-            if let Some(body) = body {
-                add_fields(&mut observed.responses, &prefix, &body);
-            }
-            observed.responses.insert(prefix);
         }
     }
 
-    check_coverage(&operations, &observed.responses);
-    observed.metrics = server.request("GET", "/metrics", "").body;
-    Observations { openapi, ..observed }
+    check_coverage(&operations, &succeeded);
+    server.request("GET", "/metrics", "").body
 }
 
 /// Repeats a request until the response contains what the step waits for.
@@ -160,30 +134,9 @@ fn request(server: &Server, step: &Step<'_>, method: &str, target: &str, body: &
     }
 }
 
-/// `line` has environment variables, a program and its arguments, as in a shell without quoting.
-fn run_command(facts: &mut Facts, site: &Site, name: &str, line: &str) {
-    let words: Vec<&str> = line.split(' ').collect();
-    let environment: Vec<(&str, &str)> = words.iter().map_while(|word| word.split_once('=')).collect();
-    let mut command = program(words[environment.len()]);
-    command.args(&words[environment.len() + 1..]).current_dir(site.path(""));
-    command.env("KAPACITOR_URL", format!("http://127.0.0.1:{}", site.port())).envs(environment);
-
-    let output = command.output().expect("the program starts");
-    facts.insert(format!("{name}: exit code {}", output.status.code().expect("no signal")));
-    if let Ok(json) = serde_json::from_slice(&output.stdout) {
-        add_fields(facts, &format!("{name}: prints"), &json);
-    }
-}
-
-/// A new route must be added to the scenario, or the next release would not pin its response.
-fn check_coverage(operations: &[Operation<'_>], responses: &Facts) {
-    let has_json =
-        |operation: &&Operation<'_>| operation.responses().any(|(status, _)| status.starts_with('2'));
-    let is_covered = |name: &String| {
-        UNREACHABLE.contains(&name.as_str())
-            || responses.iter().any(|fact| fact.starts_with(&format!("{name} 2")))
-    };
+fn check_coverage(operations: &[Operation<'_>], succeeded: &BTreeSet<String>) {
+    let names = operations.iter().filter(|operation| operation.returns_json()).map(Operation::name);
     let missing: Vec<String> =
-        operations.iter().filter(has_json).map(Operation::name).filter(|name| !is_covered(name)).collect();
+        names.filter(|name| !succeeded.contains(name) && !UNREACHABLE.contains(&name.as_str())).collect();
     assert!(missing.is_empty(), "{SCENARIO} has no successful request for {missing:#?}");
 }

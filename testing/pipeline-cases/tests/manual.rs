@@ -5,7 +5,6 @@ use jiff::Timestamp;
 use pipeline_cases::steps::{Step, steps};
 use pipeline_cases::{Observation, Server};
 use serde_json::Value;
-use std::process::Command;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/nodes.md");
 
@@ -31,17 +30,6 @@ fn the_examples_of_the_nodes_are_true() {
         let diff = pipeline_cases::diff::diff(&page, &true_page);
         panic!("run this test with FARAD_WRITE_MANUAL=1, and read what has changed:\n{diff}");
     }
-}
-
-#[test]
-fn the_examples_of_the_last_release_are_still_true() {
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tools/upgrade/shipped.tar.gz");
-    let tar = Command::new("tar").args(["-xOf", archive, "docs/reference/nodes.md"]).output();
-    let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
-    assert!(page.contains("\n=> "), "{archive} has no examples of nodes");
-
-    let actual = with_results(&page);
-    assert!(actual == page, "{}", pipeline_cases::diff::diff(&page, &actual));
 }
 
 /// The page with what its examples do: lines with `=> ` below the points, and the last column of the table.

@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from .servers import Deployment, Failure
 
 LOG_FSYNCS = re.compile(rb"^farad_log_syncs_total (\S+)", re.MULTILINE)
-# Older releases have only the shorter name.
-LAST_INDEX = re.compile(rb'^farad_raft_(?:log_)?last_index\{group="([^"]+)"\} (\S+)', re.MULTILINE)
+LAST_INDEX = re.compile(rb'^farad_raft_log_last_index\{group="([^"]+)"\} (\S+)', re.MULTILINE)
 
 
 async def log_counters(deployment: Deployment) -> dict[str, float]:

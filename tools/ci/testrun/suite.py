@@ -63,7 +63,6 @@ INTEGRATION_TESTS = {
         "node/node::guides::manual::tickscript",
         "node/node::guides::manual::tutorials",
         "node/node::guides::manual::why_no_alert",
-        "node/node::guides::shipped::the_manual_of_the_last_release_still_holds",
         "node/node::inputs::opentsdb_over_tls",
     ],
     "debootstrap, rpm and Helm": ["*/test_packages.py::Packages.*", "*/test_packages.py::Release.test_files"],

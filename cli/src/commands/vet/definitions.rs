@@ -12,14 +12,12 @@ use std::path::Path;
 pub(super) struct Finding {
     pub severity: Severity,
     pub message: String,
-    /// It fails `-strict`. Kinds of findings that a release adds do not, so that an upgrade fails no build.
-    pub is_strict: bool,
 }
 
 /// The findings in a file. A file that was found in a directory (`is_named` is false) may belong to another program, so it
 /// is checked only if it has the keys of a definition.
 pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
-    let finding = |severity, message| Finding { severity, message, is_strict: is_named };
+    let finding = |severity, message| Finding { severity, message };
     if config::rule_file::is_rule_file(text) {
         return rule_file_findings(text, is_named);
     }
@@ -65,18 +63,13 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
 
     let severity = if is_certain { Severity::Error } else { Severity::Warning };
     let errors = checked.err().into_iter().map(|error| finding(severity, error));
-    let warnings = warnings.into_iter().map(|warning| finding(Severity::Warning, warning));
-    let of_template = of_template.into_iter().map(|message| Finding {
-        severity: Severity::Warning,
-        message,
-        is_strict: false,
-    });
-    errors.chain(warnings).chain(of_template).collect()
+    let warnings = warnings.into_iter().chain(of_template).map(|warning| finding(Severity::Warning, warning));
+    errors.chain(warnings).collect()
 }
 
 /// In a directory, an error is only a warning: the file may be meant for another ruler, or be a template of Helm.
 fn rule_file_findings(text: &str, is_named: bool) -> Vec<Finding> {
-    let finding = |severity, message| Finding { severity, message, is_strict: false };
+    let finding = |severity, message| Finding { severity, message };
     match config::rule_file::read(text) {
         Ok(file) => rules::expression_warnings(&file)
             .into_iter()

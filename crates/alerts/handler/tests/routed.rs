@@ -74,9 +74,9 @@ async fn the_default_urgency_is_alertmanagers_or_that_of_the_level() {
 }
 
 #[tokio::test]
-async fn pagers_get_additional_fields_where_the_level_decides() {
+async fn pagers_get_additional_fields_for_the_alerts_of_tasks() {
     let with_detail = OPSGENIE.replace("key}", "key, details: {a: '{{ .CommonLabels.absent }}'}}");
-    for (integration, ends, pointer, by_level) in [
+    for (integration, ends, pointer, of_task) in [
         (PAGERDUTY, None, "/payload/timestamp", json!("1970-01-01T00:01:00Z")),
         (OPSGENIE, None, "/entity", json!("k")),
         (OPSGENIE, Some(1), "/note", json!("[RESOLVED] cpu critical (a)")),
@@ -84,9 +84,10 @@ async fn pagers_get_additional_fields_where_the_level_decides() {
         (VICTOROPS, None, "/timestamp", json!(60)),
         (VICTOROPS, None, "/data", json!(r#"{"series":null}"#)),
     ] {
-        for (urgency, expected) in [(Urgency::Alertmanager, None), (Urgency::Level, Some(&by_level))] {
+        for (is_prometheus, expected) in [(true, None), (false, Some(&of_task))] {
             let sent = body(integration, |group| {
-                group.urgency = urgency;
+                group.is_prometheus = is_prometheus;
+                group.urgency = Urgency::Level;
                 group.time = 60_000_000_000;
                 group.alerts[0].1.ends = ends;
             });
@@ -105,7 +106,6 @@ async fn the_files_settings_replace_the_additional_fields() {
     assert_eq!([&sent["data"], &sent["timestamp"]], ["a", "b"]);
 }
 
-/// The upgrade page recommends these settings.
 #[tokio::test]
 async fn pagerdutys_details_can_all_be_strings() {
     let pagerduty = r#"pagerduty_configs: [{url: URL, routing_key: key, details: {

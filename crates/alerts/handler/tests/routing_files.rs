@@ -96,7 +96,7 @@ receivers: [{{name: r, {kind}_configs: [{{{settings}}}]}}]"
 }
 
 #[test]
-fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
+fn typing_errors_that_alertmanager_accepts_are_warnings_with_line_and_cause() {
     for (route, integration, expected) in [
         (r#"matchers: ['team="db" env="prod"']"#, "", "line 3: route.routes.0.matchers.0: the quotes"),
         (r#"matchers: ['team="db']"#, "", "a quote is missing"),
@@ -111,10 +111,8 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
             "line 6: receivers.0.telegram_configs.0.chat_id",
         ),
         ("", "telegram_configs: [{bot_token: '${TOKEN}', chat_id: 1}]", "looks like a placeholder"),
-        ("", "pagerduty_configs: [{routing_key: a, links: [{url: a}]}]", "href is missing"),
+        ("", "pagerduty_configs: [{routing_key: a, links: [{text: a}]}]", "href is missing"),
         ("", "pagerduty_configs: [{routing_key: a, severity: high}]", "expected one of critical"),
-        ("", "opsgenie_configs: [{api_key: a, responders: [{type: team, nmae: db}]}]", "did you mean name?"),
-        ("", "slack_configs: [{api_url: 'http://a', fields: [{titel: a, value: b}]}]", "did you mean title?"),
     ] {
         let text = format!(
             "route:\n  receiver: r\n  routes: [{{{route}}}]\nreceivers:\n  - name: r\n    {integration}\n"
@@ -124,6 +122,18 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
             result.is_ok() && warnings.iter().any(|warning| warning.contains(expected)),
             "{text}{result:?} {warnings:?}"
         );
+    }
+}
+
+#[test]
+fn a_misspelt_key_in_a_list_is_refused() {
+    for (integration, expected) in [
+        ("opsgenie_configs: [{api_key: a, responders: [{type: team, nmae: db}]}]", "did you mean name?"),
+        ("slack_configs: [{api_url: 'http://a', fields: [{titel: a, value: b}]}]", "did you mean title?"),
+    ] {
+        let text = format!("route: {{receiver: r}}\nreceivers:\n  - name: r\n    {integration}\n");
+        let (result, _) = read(&text, Path::new(""));
+        assert!(result.as_ref().is_err_and(|error| error.contains(expected)), "{text}{result:?}");
     }
 }
 

@@ -21,10 +21,6 @@ const WITHOUT_RECOVERIES: [&str; 4] = ["slack", "email", "rocketchat", "wechat"]
 /// The integrations that have the setting `send_acknowledged`.
 const PAGERS: [&str; 3] = ["pagerduty", "opsgenie", "victorops"];
 
-/// The integrations whose requests differ with the default urgency.
-const WITH_URGENCY: [&str; 7] =
-    ["pagerduty", "opsgenie", "victorops", "jira", "discord", "msteams", "msteamsv2"];
-
 /// Sections that concern only Alertmanager's own operation. They may hold secrets, and are not stored.
 const IGNORED: [&str; 2] = ["tracing", "event_recorder"];
 
@@ -35,7 +31,7 @@ pub struct Routes {
     pub root: Route,
     pub receivers: BTreeMap<Name, Vec<Integration>>,
     pub severities: Severities,
-    /// `None` keeps that of the installation.
+    /// `None` if the file lacks the key.
     pub urgency: Option<Urgency>,
     /// The address in links, unless the server's configuration has one. The `handler` crate checks it.
     pub external_url: Option<String>,
@@ -151,17 +147,6 @@ impl Routes {
         route.map(|route| route.labels.render(notification, external_url)).unwrap_or_default()
     }
 
-    /// Whether its notifications depend on a default urgency that the file leaves to the installation.
-    pub fn inherits_urgency(&self) -> bool {
-        if self.urgency.is_some() {
-            return false;
-        }
-
-        let mut integrations = self.receivers.values().flatten();
-        integrations.any(|integration| WITH_URGENCY.contains(&integration.kind.as_str()))
-            || self.document.to_string().contains(".UrgencyByLevel")
-    }
-
     pub fn has_interval(&self, name: &str) -> bool {
         self.intervals.contains_key(name)
     }
@@ -187,7 +172,7 @@ fn library(file: &Section<'_>) -> Library {
     });
 
     let mut library = templates::library();
-    if has_message_titles == Some(true) {
+    if has_message_titles.unwrap_or(true) {
         templates::add_message_titles(&mut library);
     }
 

@@ -36,14 +36,11 @@ pub struct Section<'a> {
     path: Vec<String>,
     asked: RefCell<Vec<String>>,
     problems: &'a Problems,
-    /// Its errors are only warnings, because a release has accepted anything here.
-    is_lenient: bool,
 }
 
 impl<'a> Section<'a> {
     pub fn new(value: &'a Value, path: Vec<String>, problems: &'a Problems) -> Section<'a> {
-        Section { values: None, path, asked: RefCell::default(), problems, is_lenient: false }
-            .child(value, &[])
+        Section { values: None, path, asked: RefCell::default(), problems }.child(value, &[])
     }
 
     fn child(&self, value: &'a Value, keys: &[&str]) -> Section<'a> {
@@ -53,15 +50,6 @@ impl<'a> Section<'a> {
             section.report(&[], "expected a mapping of keys to values");
         }
         section
-    }
-
-    /// The same mapping, in which errors are only warnings. It is for one key, and does not report the others.
-    pub fn lenient(&self, key: &str) -> Section<'a> {
-        self.value(key);
-        let lenient =
-            Section { path: self.path.clone(), asked: RefCell::default(), is_lenient: true, ..*self };
-        lenient.accept_all();
-        lenient
     }
 
     fn below(&self, keys: &[&str]) -> Vec<String> {
@@ -78,11 +66,6 @@ impl<'a> Section<'a> {
 
     /// Reports a problem with what `keys` lead to.
     pub fn report(&self, keys: &[&str], message: impl Display) {
-        if self.is_lenient { self.warn(keys, message) } else { self.refuse(keys, message) }
-    }
-
-    /// Reports an error, even in a lenient section.
-    pub fn refuse(&self, keys: &[&str], message: impl Display) {
         self.note(|findings| &mut findings.errors, keys, message);
     }
 

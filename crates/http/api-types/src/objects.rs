@@ -308,8 +308,6 @@ objects! {
     AppliedRoutes {
         changed: bool,
         warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
-        /// What the operator should know about the tree that is in force.
-        notice: Option<String> as "Option<String>" omit "Option::is_none",
         /// The files of secrets that the server rereads when they change.
         reread_files: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }

@@ -92,6 +92,11 @@ pub fn address(topic: &str, id: &str) -> String {
     page(&["alert"], &[("topic", topic), ("id", id)])
 }
 
+/// The address of the list of a task's alerts.
+pub fn of_task(task: &str) -> String {
+    page(&[], &[("q", &format!("task={task:?}"))])
+}
+
 pub fn class(level: Level) -> String {
     format!("level {}", level.name().to_lowercase())
 }

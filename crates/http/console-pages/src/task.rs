@@ -123,7 +123,7 @@ pub(crate) fn switches(id: &str, state: State) -> Html {
     html! {
         form.actions method="post" {
             button name="do" value=(action) { (name) }
-            a href=(page(&[], &[("task", id)])) { "Alerts of this task" }
+            a href=(crate::alerts::of_task(id)) { "Alerts of this task" }
         }
         details.delete {
             summary { "Delete" }

@@ -178,7 +178,7 @@ fn row(task: &Row) -> Html {
                 @if !task.error.is_empty() { " " span.error[task.state == State::Fails] { (short(&task.error, 240)) } }
             }
             td.counts {
-                @if task.firing != [0; 3] { a href=(page(&[], &[("task", &task.id)])) { (counts(task.firing)) } }
+                @if task.firing != [0; 3] { a href=(crate::alerts::of_task(&task.id)) { (counts(task.firing)) } }
                 @if task.pending > 0 { span.level.pending { (task.pending) " pending" } }
             }
             td.number data-label="Points/s" {

@@ -9,7 +9,7 @@ use alerting::record::SelectedAlert;
 use api::Server;
 use api::operations::{ACKNOWLEDGE, SILENCES};
 use api::reply::Reply;
-use api_types::{Acknowledgement, Resolution};
+use api_types::Resolution;
 use catalog::Catalog;
 use console_pages::Place;
 use console_pages::alerts::{Alert, Alerts, Group, LENGTH};
@@ -141,9 +141,9 @@ fn shared_tags(alerts: &[(Urgency, TopicAlert<'_>)]) -> Vec<(String, String)> {
     first.alert.tags.iter().filter(is_shared).map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
-/// A [`console_pages::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.
+/// A [`console_pages::alerts::Alert::key`]: the ID, the level, the topics and the task.
 #[derive(Deserialize)]
-struct Key(Name, String, Vec<Name>, #[serde(default)] Option<Name>);
+struct Key(Name, String, Vec<Name>, Option<Name>);
 
 /// The alerts that a form names.
 fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<SelectedAlert>, Reply> {
@@ -226,23 +226,13 @@ pub async fn act(submission: &Submission) -> Result<Reply, Reply> {
     let form = &submission.form;
     let author = submission.request.user_name();
     let comment = form.get("comment").to_owned();
-    let matchers: Vec<String> = form.all("match").map(str::to_owned).collect();
-
-    match submission.request.path.first().map(String::as_str) {
-        // No page has these two forms, but earlier releases offered them.
-        Some("acknowledge") => {
-            let undo = form.get("undo") == "true";
-            actor.acknowledge(Acknowledgement { matchers, author, undo, ..Default::default() }).await?;
-        }
-        Some("resolve") => _ = actor.resolve(Resolution { matchers, author, ..Default::default() }).await?,
-        _ if !form.get("retire").is_empty() => {
-            let (tag, value) = form.get("retire").split_once('=').ok_or_else(Reply::not_found)?;
-            let matchers = vec![format!("tag:{tag}={}", quoted(value))];
-            actor.resolve(Resolution { matchers, author, comment, forget: true, undo: false }).await?;
-        }
-        _ => return act_on_selected(submission, author, comment).await,
+    if form.get("retire").is_empty() {
+        return act_on_selected(submission, author, comment).await;
     }
 
+    let (tag, value) = form.get("retire").split_once('=').ok_or_else(Reply::not_found)?;
+    let matchers = vec![format!("tag:{tag}={}", quoted(value))];
+    actor.resolve(Resolution { matchers, author, comment, forget: true, undo: false }).await?;
     Ok(Reply::see_other(back(form)))
 }
 

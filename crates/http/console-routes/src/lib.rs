@@ -225,7 +225,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
     let request = PageRequest::of(&call, &banner);
     let form = Query(form.collect());
     let is_on_call = match request.path.first().map(String::as_str) {
-        Some("acknowledge" | "silence" | "end-silence" | "silences") => true,
+        Some("silence" | "end-silence" | "silences") => true,
         Some("alerts") => form.get("do") != "resolve",
         _ => false,
     };
@@ -246,7 +246,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
     };
     match submission.request.path.first().map(String::as_str) {
         Some("login") => submission.log_in().await,
-        Some("acknowledge" | "resolve" | "alerts") => alerts::act(&submission).await,
+        Some("alerts") => alerts::act(&submission).await,
         Some("silence" | "end-silence" | "silences") => silences::act(&submission).await,
         Some("receivers") => receivers::act(&submission).await,
         Some("setup") => setup::install(&submission).await,

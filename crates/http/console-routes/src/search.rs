@@ -3,7 +3,6 @@
 use alert_types::Labels;
 use alert_types::labels::{Matcher, operator, quoted, write};
 use console_pages::url::Query;
-use model::Level;
 use regex::{Regex, RegexBuilder};
 
 const TERMS_MAX: usize = 20;
@@ -85,24 +84,9 @@ impl Term {
 }
 
 impl Search {
-    /// Reads `q`, and the parameters `match`, `task`, `topic` and `level` of earlier links.
+    /// Reads the parameter `q`.
     pub fn of(query: &Query) -> Search {
-        let mut terms: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
-        let given = |name| query.all(name).filter(|text| !text.is_empty());
-        terms.extend(given("match").map(|expression| {
-            Matcher::parse(expression).as_ref().map_or_else(|_| expression.to_owned(), text)
-        }));
-
-        for name in ["task", "topic"] {
-            terms.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
-        }
-
-        terms.extend(given("level").filter_map(|level| match Level::parse(level)? {
-            Level::Warning => Some("level=~WARNING|CRITICAL".to_owned()),
-            Level::Critical => Some("level=CRITICAL".to_owned()),
-            Level::Ok | Level::Info => None,
-        }));
-
+        let terms: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
         let mut search = Search { text: terms.join(" "), terms: Vec::new(), errors: Vec::new() };
         if terms.len() > TERMS_MAX {
             search.errors.push(format!("Enter at most {TERMS_MAX} search terms."));

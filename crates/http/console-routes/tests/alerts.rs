@@ -33,7 +33,8 @@ async fn an_alert_has_a_chart_and_a_runbook_and_can_be_acknowledged() {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
 
-    let form = [("alert", r#"["web1","CRITICAL",["disk"]]"#), ("do", "acknowledge"), ("comment", "mine")];
+    let form =
+        [("alert", r#"["web1","CRITICAL",["disk"],null]"#), ("do", "acknowledge"), ("comment", "mine")];
     assert_eq!(send_form(&server, "/console/alerts", &[], &form).await.status, 303);
     assert!(server.get(&address).await.text().contains("Acknowledged: mine"));
 

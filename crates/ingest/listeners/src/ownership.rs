@@ -84,7 +84,6 @@ impl Listeners {
                 Owner::ThisCluster
             }
             Responder::Farad { cluster } => Owner::Other(format!("another cluster, {cluster}")),
-            Responder::EarlierFarad => Owner::Other("another cluster, of an earlier release".to_owned()),
             Responder::Unknown(why) => Owner::Unknown(why),
         }
     }

@@ -9,13 +9,14 @@ use routing::{BYTES_MAX, Routes, secrets};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
+const URGENCY_MISSING: &str = "the current tree takes the default severity and priority from an alert's level, and this one \
+    would lower them: add the line default_urgency: level to keep them, or default_urgency: alertmanager to confirm the change";
+
 pub struct AppliedRoutes {
     /// Whether the tree differs from the previous one.
     pub differs: bool,
     /// About the file.
     pub warnings: Vec<String>,
-    /// About what the installation adds to the file.
-    pub notice: Option<&'static str>,
     /// The paths of the secrets' files that members reread.
     pub reread: BTreeSet<String>,
 }
@@ -34,6 +35,14 @@ impl Engine {
             (catalog.routes().cloned(), catalog.alerting().urgency)
         };
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
+        if urgency == Urgency::Level && document[Routes::URGENCY_KEY].is_null() {
+            if !stored.is_null() {
+                return Err(TaskError::Invalid(URGENCY_MISSING.to_owned()));
+            }
+            // `apply` keeps the urgency of a deleted tree, unless the new one states its own.
+            document[Routes::URGENCY_KEY] = "alertmanager".into();
+        }
+
         let offered = secret_files::take(&mut document);
         let given = document.clone();
         let mut errors = secrets::restore(&mut document, stored);
@@ -71,21 +80,16 @@ impl Engine {
             return Err(TaskError::Invalid(format!("{feature} can be used once all members are upgraded")));
         }
 
-        // An export states the urgency that is in force, and the original file may not. Both mean the stored tree.
-        let keeps_urgency = routes.urgency.is_none_or(|stated| stated == urgency);
-        let differs = if keeps_urgency {
-            without_urgency(&routes.document) != without_urgency(stored)
-        } else {
-            routes.document != *stored
-        };
+        // An export states the urgency that is in force, although the stored tree may not.
+        let differs = routes.urgency.unwrap_or_default() != urgency
+            || without_urgency(&routes.document) != without_urgency(stored);
         if differs && !is_dry_run {
             self.propose(Command::SetRoutes { json: Some(routes.document.to_string()), now: self.now() })
                 .await?;
         }
 
-        let notice = routes.inherits_urgency().then(|| urgency_notice(urgency));
         let warnings = findings.warnings.iter().map(ToString::to_string).collect();
-        Ok(AppliedRoutes { differs, warnings, notice, reread })
+        Ok(AppliedRoutes { differs, warnings, reread })
     }
 
     /// Deletes the tree; a missing one is no error.
@@ -100,17 +104,4 @@ fn without_urgency(document: &Value) -> Value {
         sections.shift_remove(Routes::URGENCY_KEY);
     }
     document
-}
-
-fn urgency_notice(inherited: Urgency) -> &'static str {
-    match inherited {
-        Urgency::Level => {
-            "on this server, the level of an alert from Prometheus decides its default severity and priority; \
-             add default_urgency: level to the file, or a new server will use Alertmanager's defaults"
-        }
-        Urgency::Alertmanager => {
-            "on this server, alerts from Prometheus get Alertmanager's default severity and priority; \
-             add default_urgency: alertmanager to the file to confirm that, or default_urgency: level to let their level decide"
-        }
-    }
 }

@@ -25,8 +25,6 @@ pub enum Responder {
     Farad {
         cluster: String,
     },
-    /// A release that does not report its cluster.
-    EarlierFarad,
     /// A proxy, a member that has not joined yet, or no response. The string describes what happened.
     Unknown(String),
 }
@@ -98,8 +96,6 @@ async fn identify(destination: &Url) -> Responder {
         Responder::Farad { cluster: cluster.to_owned() }
     } else if headers.contains_key("x-farad-cluster-state") {
         Responder::Unknown("the server there has not joined a cluster".to_owned())
-    } else if headers.contains_key("x-farad-version") {
-        Responder::EarlierFarad
     } else if headers.contains_key("x-kapacitor-version") {
         Responder::Kapacitor { ids: kapacitor_ids(destination).await.unwrap_or_default() }
     } else {
@@ -133,19 +129,14 @@ mod tests {
 
     #[tokio::test]
     async fn headers_identify_a_server_that_requires_authentication() {
-        let headers = [
-            ("X-Kapacitor-Version", "1.8.2"),
-            ("X-Farad-Version", "0.1.0"),
-            ("X-Farad-Cluster-State", "any"),
-            ("X-Farad-Cluster-Id", "c"),
-        ];
+        let headers =
+            [("X-Kapacitor-Version", "1.8.2"), ("X-Farad-Cluster-State", "any"), ("X-Farad-Cluster-Id", "c")];
 
         for (count, expected) in [
             (0, Responder::Unknown("an unknown server responds with 401 Unauthorized".into())),
             (1, Responder::Kapacitor { ids: Vec::new() }),
-            (2, Responder::EarlierFarad),
-            (3, Responder::Unknown("the server there has not joined a cluster".into())),
-            (4, Responder::Farad { cluster: "c".into() }),
+            (2, Responder::Unknown("the server there has not joined a cluster".into())),
+            (3, Responder::Farad { cluster: "c".into() }),
         ] {
             let server = Server::start(move |_| Response::new(401, &headers[..count], ""));
             let url = format!("http://user:token@{}/proxy/kapacitor/v1", server.address());

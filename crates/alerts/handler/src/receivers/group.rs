@@ -145,6 +145,10 @@ impl<'a> Group<'a> {
         self.notification.occasion == Occasion::Acknowledged
     }
 
+    pub fn has_task_alerts(&self) -> bool {
+        !self.notification.is_prometheus
+    }
+
     /// The level, if it decides the default urgency.
     pub fn urgency(&self) -> Option<Level> {
         (self.notification.urgency == Urgency::Level).then(|| self.level())

@@ -64,8 +64,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             jql,
             fields,
             is_firing: !group.is_resolved(),
-            // The token of an earlier installation may lack the permission to edit issues.
-            change: if group.urgency().is_some() {
+            // The alerts of tasks get comments, as from the `jira` handler.
+            change: if group.has_task_alerts() {
                 Change::Comment
             } else {
                 Change::Update { kept: kept.clone() }

@@ -26,9 +26,9 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let chosen = s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]);
 
     let own_entity = s.kept("entity", "").if_filled();
-    let group_key = Setting::new(|group| opsgenie::bounded(&group.notification.key)).if_level_decides();
+    let group_key = Setting::new(|group| opsgenie::bounded(&group.notification.key)).for_tasks();
     let closing_note =
-        s.summary("message", "opsgenie.default.message", Markup::Plain, NOTE_CHARS_MAX).if_level_decides();
+        s.summary("message", "opsgenie.default.message", Markup::Plain, NOTE_CHARS_MAX).for_tasks();
 
     let given = s.pairs("details").unless_plain();
     let empty = s.empty_details();

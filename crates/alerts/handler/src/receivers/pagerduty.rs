@@ -82,7 +82,7 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
             .or(group.urgency().map(severity))
             .unwrap_or("error")
             .to_owned()),
-        timestamp: Setting::new(|group| time(group.notification.time)).if_level_decides(),
+        timestamp: Setting::new(|group| time(group.notification.time)).for_tasks(),
         class: s.kept("class", "").if_filled(),
         component: s.kept("component", ""),
         group: s.kept("group", ""),
@@ -122,11 +122,18 @@ fn details(s: &Settings<'_>) -> Setting<Value> {
 }
 
 fn link(s: &Settings<'_>) -> Setting<Link> {
-    s.own.required("href");
+    warn_if_missing(s, "href");
     setting!(Link { href: s.text("href", ""), text: s.text("text", "") })
 }
 
 fn image(s: &Settings<'_>) -> Setting<Image> {
-    s.own.required("src");
+    warn_if_missing(s, "src");
     setting!(Image { src: s.text("src", ""), alt: s.text("alt", ""), href: s.text("href", "") })
+}
+
+/// Alertmanager accepts a link or image without an address, and leaves it out.
+fn warn_if_missing(s: &Settings<'_>, key: &str) {
+    if s.own.filled(key).is_none() {
+        s.own.warn(&[], format_args!("{key} is missing"));
+    }
 }

@@ -44,12 +44,12 @@ impl<T: 'static> Setting<T> {
         Setting::new(move |group| change(self.get(group)))
     }
 
-    /// For a field that Alertmanager does not send: it has a value only where the level decides the urgency.
-    pub fn if_level_decides(self) -> Setting<T>
+    /// For a field that Alertmanager does not send: it has a value only for the alerts of tasks.
+    pub fn for_tasks(self) -> Setting<T>
     where
         T: Default,
     {
-        Setting::new(move |group| if group.urgency().is_some() { self.get(group) } else { T::default() })
+        Setting::new(move |group| if group.has_task_alerts() { self.get(group) } else { T::default() })
     }
 
     /// Omits the setting from the fallback.

@@ -24,11 +24,9 @@ impl<'a> Settings<'a> {
         Settings { own, ..*self }
     }
 
-    /// A list of mappings. Errors in it are only warnings, because a release has accepted anything there.
+    /// A list of mappings.
     pub fn each<T: 'static>(&self, key: &str, read: impl Fn(&Settings<'_>) -> Setting<T>) -> Setting<Vec<T>> {
-        Setting::all(
-            self.own.lenient(key).sections(key).into_iter().map(|item| read(&self.with(item))).collect(),
-        )
+        Setting::all(self.own.sections(key).into_iter().map(|item| read(&self.with(item))).collect())
     }
 
     /// A setting, or else the one of `global`. `global` is empty if there is none.
@@ -92,7 +90,7 @@ impl<'a> Settings<'a> {
         render: fn(&Template, &Group<'_>) -> Result<T, Error>,
     ) -> Setting<Option<T>> {
         let parsed =
-            Template::with_library(source, key, self.library).map_err(|error| self.own.refuse(&[key], error));
+            Template::with_library(source, key, self.library).map_err(|error| self.own.report(&[key], error));
         let template = parsed.ok().map(prepare);
         if let Some((template, sample)) = template.as_ref().zip(self.sample)
             && let Err(error) = render(template, sample)
@@ -176,7 +174,7 @@ impl<'a> Settings<'a> {
 
     /// A mapping whose values are templates. Those that render empty are left out.
     pub fn pairs(&self, key: &str) -> Setting<Vec<(String, String)>> {
-        let pairs = self.with(self.own.lenient(key).section(key));
+        let pairs = self.with(self.own.section(key));
         let pair = |name: &'a str| {
             let owned = name.to_owned();
             pairs.kept(name, "").map(move |value| (owned.clone(), value))

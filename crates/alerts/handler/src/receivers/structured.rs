@@ -34,22 +34,22 @@ impl Settings<'_> {
         }
     }
 
-    /// An empty string for each template in `details`. Where the level decides the urgency, one that yields nothing is sent too.
+    /// An empty string for each template in `details`. For the alerts of tasks, one that yields nothing is sent too.
     pub fn empty_details(&self) -> Setting<Map<String, Value>> {
         let written = self.own.value("details").and_then(Value::as_object).into_iter().flatten();
         let empty: Map<String, Value> = written
             .filter(|(name, value)| value.is_string() && !name.contains("{{"))
             .map(|(name, _)| (name.clone(), Value::from("")))
             .collect();
-        Setting::fixed(empty).if_level_decides().unless_plain()
+        Setting::fixed(empty).for_tasks().unless_plain()
     }
 
     /// A mapping of [`Self::structured`] values, without the empty ones.
     pub fn fields(&self, key: &str) -> Setting<Map<String, Value>> {
-        self.own.lenient(key).section(key).accept_all();
-        // Where the defaults are not Alertmanager's, the service may have fields of type text for them.
+        self.own.section(key).accept_all();
+        // The service may have fields of type text for the alerts of tasks.
         let convert: Convert = |text, group| match typed(text) {
-            Value::Number(_) | Value::Bool(_) if group.urgency().is_some() => text.text().into(),
+            Value::Number(_) | Value::Bool(_) if group.has_task_alerts() => text.text().into(),
             value => value,
         };
         self.structured(key, self.own.value(key).unwrap_or(&Value::Null), convert).map(|value| match value {

@@ -44,7 +44,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             .escaped(Markup::Plain, MESSAGE_CHARS_MAX)
             .if_filled(),
         monitoring_tool: s.kept("monitoring_tool", "victorops.default.monitoring_tool"),
-        timestamp: Setting::new(|group| Some(seconds(group.notification.time))).if_level_decides(),
+        timestamp: Setting::new(|group| Some(seconds(group.notification.time))).for_tasks(),
         custom_fields: custom_fields(s),
     });
 
@@ -60,7 +60,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 /// The fallback keeps them, because the service's rules engine may route by them.
 fn custom_fields(s: &Settings<'_>) -> Setting<Map<String, Value>> {
     // The `victorops` handler sends an event's points in this field. A group has none.
-    let data = Setting::fixed(vec![("data".to_owned(), rows(&[]).to_string())]).if_level_decides();
+    let data = Setting::fixed(vec![("data".to_owned(), rows(&[]).to_string())]).for_tasks();
     let given = s.pairs("custom_fields");
     Setting::new(move |group| {
         let pairs = data.get(group).into_iter().chain(given.get(group));

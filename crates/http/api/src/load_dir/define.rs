@@ -130,13 +130,7 @@ impl Content {
             Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
             Content::Rules { name, file } => engine.set_rule_file(&name, file).await,
             Content::Silence(spec) => define_silence(engine, spec).await,
-            Content::Routes(document) => {
-                let applied = engine.set_routes(document, false).await?;
-                if let Some(notice) = applied.notice {
-                    tracing::info!("{notice}");
-                }
-                Ok(())
-            }
+            Content::Routes(document) => engine.set_routes(document, false).await.map(drop),
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
                 match before {

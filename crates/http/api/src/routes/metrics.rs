@@ -109,8 +109,6 @@ fn whole(text: &mut Text, engine: &Engine) {
     for (shard, index) in stats.next_index.iter().enumerate() {
         text.sample(&[("shard", &shard.to_string())], float(*index));
     }
-
-    text.deprecated_alias("farad_shard_next_index", Kind::Counter);
 }
 
 fn log(text: &mut Text, engine: &Engine) {
@@ -263,8 +261,6 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
-
-    text.deprecated_alias("farad_node_counter_total", Kind::Counter);
 }
 
 fn deliveries(text: &mut Text, engine: &Engine) {

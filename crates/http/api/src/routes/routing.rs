@@ -43,14 +43,8 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
     let actor = call.into_actor();
     actor.admit_routes(&mut config)?;
     let applied = actor.server.engine.set_routes(config, dry_run).await?;
-    let notice = applied.notice.map(str::to_owned);
     let reread_files = applied.reread.into_iter().collect();
-    Ok(Reply::object(AppliedRoutes {
-        changed: applied.differs,
-        warnings: applied.warnings,
-        notice,
-        reread_files,
-    }))
+    Ok(Reply::object(AppliedRoutes { changed: applied.differs, warnings: applied.warnings, reread_files }))
 }
 
 /// DELETE /alerts/routes

@@ -100,8 +100,6 @@ async fn route(submission: &Submission, topic: &str) -> Result<(), ApiError> {
 /// It suits all sets of the library, because a later setup does not change it. `address` may be empty.
 fn tree(receiver: Value, address: &str) -> Value {
     let mut tree = json!({
-        "default_titles": "message",
-        "default_urgency": "alertmanager",
         "route": {
             "receiver": RECEIVER,
             "group_by": ["alertname", "host", "instance", "engine_host"],

@@ -39,26 +39,17 @@ fn own_groups(status: &ClusterStatus) -> Vec<(String, &GroupView)> {
 fn groups(text: &mut Text, status: &ClusterStatus) {
     type Getter = fn(&GroupView) -> f64;
 
-    let positions: [(&str, &str, &str, Getter); 4] = [
-        ("farad_raft_current_term", "farad_raft_term", "Current Raft term.", |group| group.term as f64),
-        ("farad_raft_log_last_index", "farad_raft_last_index", "Index of the last log entry.", |group| {
+    let families: [(&str, Kind, &str, Getter); 7] = [
+        ("farad_raft_current_term", Kind::Gauge, "Current Raft term.", |group| group.term as f64),
+        ("farad_raft_log_last_index", Kind::Gauge, "Index of the last log entry.", |group| {
             group.last_index as f64
         }),
-        (
-            "farad_raft_log_commit_index",
-            "farad_raft_commit_index",
-            "Index of the last committed entry.",
-            |group| group.committed as f64,
-        ),
-        (
-            "farad_raft_log_applied_index",
-            "farad_raft_applied_index",
-            "Index of the last applied entry.",
-            |group| group.applied as f64,
-        ),
-    ];
-
-    let families: [(&str, Kind, &str, Getter); 3] = [
+        ("farad_raft_log_commit_index", Kind::Gauge, "Index of the last committed entry.", |group| {
+            group.committed as f64
+        }),
+        ("farad_raft_log_applied_index", Kind::Gauge, "Index of the last applied entry.", |group| {
+            group.applied as f64
+        }),
         ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
             f64::from(u8::from(group.role == Role::Leader))
         }),
@@ -71,20 +62,11 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
     ];
 
     let groups = own_groups(status);
-    let family = |text: &mut Text, name: &'static str, kind: Kind, help: &str, value_of: Getter| {
+    for (name, kind, help, value_of) in families {
         text.family(name, kind, help);
         for (group, view) in &groups {
             text.sample(&[("group", group)], value_of(view));
         }
-    };
-
-    for (name, deprecated, help, value_of) in positions {
-        family(text, name, Kind::Gauge, help, value_of);
-        text.deprecated_alias(deprecated, Kind::Counter);
-    }
-
-    for (name, kind, help, value_of) in families {
-        family(text, name, kind, help, value_of);
     }
 
     let this = status.members.iter().find(|member| member.this);

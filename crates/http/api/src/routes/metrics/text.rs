@@ -12,8 +12,6 @@ pub enum Kind {
 pub struct Text {
     out: String,
     name: &'static str,
-    /// The offset in `out` of the last family's samples.
-    samples_start: usize,
 }
 
 impl Text {
@@ -26,7 +24,6 @@ impl Text {
         };
         // Writing to a String cannot fail, here and below.
         let _ = writeln!(self.out, "# HELP {name} {help}\n# TYPE {name} {kind}");
-        self.samples_start = self.out.len();
     }
 
     pub fn sample(&mut self, labels: &[(&str, &str)], value: f64) {
@@ -55,17 +52,6 @@ impl Text {
         self.sample(&[], value);
     }
 
-    /// Repeats the last family under its deprecated name, which breaks Prometheus' naming conventions.
-    pub fn deprecated_alias(&mut self, name: &'static str, kind: Kind) {
-        let current = self.name;
-        let samples = self.out[self.samples_start..].to_owned();
-        self.family(name, kind, &format!("Deprecated: use {current}."));
-        for sample in samples.split_inclusive('\n') {
-            self.out.push_str(name);
-            self.out.push_str(&sample[current.len()..]);
-        }
-    }
-
     pub fn finish(self) -> String {
         self.out
     }
@@ -83,17 +69,5 @@ mod tests {
         text.single("b", Kind::Gauge, "B.", 0.5);
         let expected = "# HELP a_total What it is.\n# TYPE a_total counter\na_total{x=\"q\\\"\\\\\\n\",y=\"\"} 3\n# HELP b B.\n# TYPE b gauge\nb 0.5\n";
         assert_eq!(text.finish(), expected);
-    }
-
-    #[test]
-    fn an_alias_repeats_only_the_last_family() {
-        let mut text = Text::default();
-        text.single("a", Kind::Gauge, "A.", 1.0);
-        text.family("new", Kind::Gauge, "B.");
-        text.sample(&[("x", "new\n")], 2.0);
-        text.sample(&[("x", "")], 3.0);
-        text.deprecated_alias("older", Kind::Counter);
-        let alias = "# HELP older Deprecated: use new.\n# TYPE older counter\nolder{x=\"new\\n\"} 2\nolder{x=\"\"} 3\n";
-        assert_eq!(text.finish().split_once("new{x=\"\"} 3\n").map(|(_, rest)| rest), Some(alias));
     }
 }
