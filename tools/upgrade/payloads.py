@@ -135,6 +135,7 @@ def record(scenario: Scenario, binaries: Path) -> None:
         raise Failure("\n".join(["two runs differ; see VOLATILE:", *unstable]))
 
     with file_of(scenario).open("w") as file:
+        file.write("# Recorded by payloads.py.\n")
         for key in sorted(sent, key=lambda key: key.kind):
             file.write(f"\n{key}\n")
             file.writelines(f"{field} = {value}\n" for field, value in sent[key].items())
