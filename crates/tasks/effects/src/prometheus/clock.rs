@@ -1,11 +1,13 @@
 //! Keeps queries and written samples on the store's time if this member's clock is wrong. A query of the future finds no recent
 //! samples, and one of the past reports problems that have ended.
 
-use super::Store;
+use super::response;
+use super::routes::{Endpoint, Request, Routes};
 use model::Time;
 use parking_lot::Mutex;
-use pipeline::rule_state::evaluation::Fault;
+use pipeline::rule_state::evaluation::{Culprit, Fault};
 use shard::clock::{Setting, WallClock};
+use std::sync::Arc;
 
 /// Clocks that differ by less than this agree. The header `Date` has only whole seconds. In nanoseconds.
 const TOLERANCE: u64 = 3_000_000_000;
@@ -23,25 +25,25 @@ struct Comparison {
     changed_at: Time,
 }
 
-impl Store {
+impl StoreClock {
     /// The nanoseconds by which a slot's time is ahead of the store's clock. The store is asked at the start, after a step, and
     /// while the clocks differ.
-    pub(super) async fn clock_lead(&self, slot: Time, clock: &WallClock) -> Result<i64, Fault> {
+    pub async fn lead_of(&self, slot: Time, clock: &WallClock, routes: &Arc<Routes>) -> Result<i64, Fault> {
         if clock.is_fast_forwarded() {
             return Ok(0);
         }
 
         let reading = clock.read();
         let own = reading.setting_of(reading.now);
-        let last = *self.clock.0.lock();
-        let Some(last) = last else { return Ok(self.first_lead(slot, own, clock).await) };
+        let last = *self.0.lock();
+        let Some(last) = last else { return Ok(self.first_lead(slot, own, clock, routes).await) };
 
         let has_stepped = own.is_step_from(last.own);
         if last.lead == 0 && !has_stepped {
             return Ok(last.lead_of(slot));
         }
 
-        match self.compare_clocks(last, own, clock).await {
+        match self.compare(last, own, clock, routes).await {
             Ok(next) => Ok(next.lead_of(slot)),
             // Samples that are written for the future would block their series.
             Err(fault) if has_stepped => Err(fault),
@@ -51,25 +53,26 @@ impl Store {
 
     /// A `Date` that agrees with this member's clock settles the comparison. One that differs proves nothing, because a proxy
     /// may have set it.
-    async fn first_lead(&self, slot: Time, own: Setting, clock: &WallClock) -> i64 {
-        let Some(reply) = self.routes.probe_any().await else { return 0 };
+    async fn first_lead(&self, slot: Time, own: Setting, clock: &WallClock, routes: &Arc<Routes>) -> i64 {
+        let Some(reply) = routes.probe_any().await else { return 0 };
 
         let agreement = Comparison { own, lead: 0, changed_at: Time::MIN };
         if reply.date.is_some_and(|date| date.abs_diff(clock.now()) < TOLERANCE) {
-            *self.clock.0.lock() = Some(agreement);
+            *self.0.lock() = Some(agreement);
             return 0;
         }
-        self.compare_clocks(agreement, own, clock).await.map_or(0, |next| next.lead_of(slot))
+        self.compare(agreement, own, clock, routes).await.map_or(0, |next| next.lead_of(slot))
     }
 
-    async fn compare_clocks(
+    async fn compare(
         &self,
         last: Comparison,
         own: Setting,
         clock: &WallClock,
+        routes: &Arc<Routes>,
     ) -> Result<Comparison, Fault> {
         let sent_at = clock.now();
-        let store_time = self.time().await?.unwrap_or(sent_at);
+        let store_time = time_of_store(routes).await?.unwrap_or(sent_at);
 
         // The store has read its clock at some moment of the request.
         let own_time = store_time.max(sent_at).min(clock.now());
@@ -82,8 +85,18 @@ impl Store {
             );
         }
 
-        *self.clock.0.lock() = Some(next);
+        *self.0.lock() = Some(next);
         Ok(next)
+    }
+}
+
+/// The store's present, at which it evaluates a query that names no time. `None` if it has no result for that query.
+async fn time_of_store(routes: &Arc<Routes>) -> Result<Option<Time>, Fault> {
+    let request = Request { endpoint: Endpoint::Query, body: "query=vector%281%29".into() };
+    let query = routes.query(&request, |reply| response::time(reply.status, &reply.body));
+    match routes.in_time(query).await {
+        Err(fault) if fault.culprit == Culprit::Rule => Ok(None),
+        result => result,
     }
 }
 

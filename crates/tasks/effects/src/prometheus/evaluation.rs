@@ -42,7 +42,7 @@ impl Evaluation<'_> {
     async fn store(&self) -> Result<(&Arc<Store>, i64), Fault> {
         let store = self.effects.stores.find(&self.rules.task.store);
         let store = store.map_err(|why| Fault::of_store(why.to_string()))?;
-        Ok((store, store.clock_lead(self.time, &self.effects.home.clock).await?))
+        Ok((store, store.clock.lead_of(self.time, &self.effects.home.clock, &store.routes).await?))
     }
 
     async fn evaluate(&self, results: Sender<RuleResult>) {

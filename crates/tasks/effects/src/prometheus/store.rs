@@ -204,16 +204,6 @@ impl Store {
         result.map_err(|fault| (fault, status.into_inner()))
     }
 
-    /// The store's present, at which it evaluates a query that names no time. `None` if it has no result for that query.
-    pub(super) async fn time(&self) -> Result<Option<Time>, Fault> {
-        let request = Request { endpoint: Endpoint::Query, body: "query=vector%281%29".into() };
-        let query = self.routes.query(&request, |reply| parse(reply, response::time));
-        match self.routes.in_time(query).await {
-            Err(fault) if fault.culprit == Culprit::Rule => Ok(None),
-            result => result,
-        }
-    }
-
     /// The values of an expression every `step` nanoseconds, including the end of the period. The result may lack data.
     pub async fn query_range(
         &self,
