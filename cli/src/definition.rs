@@ -50,7 +50,7 @@ impl Definition {
                 (file.stem.clone(), Map::from_iter([("script".to_owned(), json!(file.text))]))
             }
             (Kind::Routes, _) => {
-                let document = handler::receivers::read(&file.text, Path::new(&file.path), warnings)?;
+                let document = handler::alertmanager::read(&file.text, Path::new(&file.path), warnings)?;
                 (server::TREE.to_owned(), document.as_object().cloned().unwrap_or_default())
             }
             (Kind::Handler, _) => {

@@ -27,7 +27,7 @@ pub fn engine(
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
     options.clock = Arc::new(engine::clock::WallClock::of_process().into());
-    handler::deliver::WALL_CLOCK.get_or_init(|| engine::clock::wall);
+    handler::WALL_CLOCK.get_or_init(|| engine::clock::wall);
     if std::env::var_os("FARAD_TEST_FAST_FORWARD").is_some() {
         options.clock.wall.allow_fast_forward();
     }
@@ -63,7 +63,7 @@ pub fn engine(
     options.cluster = cluster(config)?;
     options.isolation = isolation(config, &server, disabled);
 
-    let disabled = Services::parse_disabled(disabled)?;
+    let disabled = handler::parse_disabled(disabled)?;
     options.functions.clone_from(&config.udf.functions);
     options.recordings_dir = config.replay.dir.clone().into();
     options.recordings_bytes_max = config.replay.size_max.0;

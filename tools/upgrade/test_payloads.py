@@ -20,12 +20,12 @@ def registered(file: str, name: str) -> str:
 
 
 def handler_kinds() -> set[str]:
-    entries = re.findall(r"&(\w+)::(\w+)", registered("handlers.rs", "KINDS"))
+    entries = re.findall(r"&(\w+)::(\w+)", registered("kapacitor.rs", "KINDS"))
     return {module if constant == "KIND" else constant.lower() for module, constant in entries}
 
 
 def integrations() -> set[str]:
-    return set(re.findall(r'\(\s*"(\w+)",', registered("receivers.rs", "INTEGRATIONS")))
+    return set(re.findall(r'\(\s*"(\w+)",', registered("alertmanager.rs", "INTEGRATIONS")))
 
 
 def check(scenario: Scenario) -> list[str]:

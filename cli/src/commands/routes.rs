@@ -77,7 +77,7 @@ fn stored(session: &Session<'_>) -> Result<Definition, Failure> {
 
 fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), Failure> {
     let mut warnings = Vec::new();
-    let document = handler::receivers::read(&read(path)?, Path::new(path), &mut warnings);
+    let document = handler::alertmanager::read(&read(path)?, Path::new(path), &mut warnings);
     print_warnings(session, path, &warnings)?;
 
     let applied = session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)?;
@@ -99,7 +99,7 @@ fn test(session: &mut Session<'_>, given: &ParsedFlags, labels: &[&str]) -> Resu
     let labels = TagSet::new(labels.map_err(Failure::Arguments)?);
     let routes = match given.text("file") {
         "" => routing::Routes::read(stored(session)?.request.into()).0,
-        path => handler::receivers::parse(&read(path)?).map_err(|why| unusable(path, &why))?,
+        path => handler::alertmanager::parse(&read(path)?).map_err(|why| unusable(path, &why))?,
     };
     let receivers = routes.receivers_of(&labels);
 

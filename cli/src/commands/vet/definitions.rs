@@ -51,7 +51,7 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
         }
     } else if has("route") && has("receivers") && !is_handler {
         is_certain = is_named;
-        handler::receivers::read_with(text, Path::new(path), Secrets::Hidden, &mut warnings).map(drop)
+        handler::alertmanager::read_with(text, Path::new(path), Secrets::Hidden, &mut warnings).map(drop)
     } else if let Some(file) = table_or_silence {
         is_certain = is_named;
         Definition::read(&file, &mut warnings).map(drop)

@@ -1,8 +1,8 @@
 //! Charts for notifications. A chart is optional, and is omitted whenever it could delay a notification.
 
 use crate::Retry;
-use crate::deliver::{span, wall_clock};
-use crate::message::is_summary;
+use crate::clock::{span, wall_clock};
+use crate::origins::is_summary;
 use alert_types::{Delivery, EventKey};
 use config::Config;
 use parking_lot::Mutex;

@@ -12,6 +12,7 @@
 //! sending member. A retry keeps its key because `Queue::record_failure` leaves the same [`Delivery`] in the queue, and
 //! a failover sends that delivery to the other member.
 
+mod attempt;
 mod failover;
 mod lane;
 mod probe;
@@ -20,10 +21,10 @@ mod remote;
 mod runner;
 mod stats;
 
-pub use remote::{Pause, Peers, RemoteAttempt, RemoteResult};
-pub(crate) use runner::sleep_until;
+pub use remote::{Peers, RemoteAttempt, RemoteResult};
 pub use stats::LaneStats;
 
+use crate::clock::wall_clock;
 use crate::trial::Gate;
 use crate::{Handlers, Rendering, Retry, Service, ServiceProblem, ServiceTest, Services, service_test};
 use alert_types::spec::Options;
@@ -36,7 +37,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -189,7 +190,7 @@ impl Deliverer {
         }
 
         let mut retry = Retry::default();
-        runner::attempt(&delivery, &*handler, &mut retry).await.map_err(|error| error.to_string())?;
+        attempt::attempt(&delivery, &*handler, &mut retry).await.map_err(|error| error.to_string())?;
         if let Some(refusal) = &retry.refusal {
             lane::log_fallback(&delivery.topic, &delivery.handler, refusal);
         }
@@ -227,7 +228,7 @@ impl Deliverer {
         }
 
         // Without the fallback, which would hide a refusal.
-        Some(runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
+        Some(attempt::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
     }
 
     /// Queues a delivery. The deliveries of one handler must be submitted in ID order. One that is already queued or
@@ -404,21 +405,4 @@ impl std::fmt::Debug for Deliverer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Deliverer").field("settings", &self.shared.settings).finish_non_exhaustive()
     }
-}
-
-/// The server's clock, which replaces the machine's once it is set.
-pub static WALL_CLOCK: OnceLock<fn() -> Time> = OnceLock::new();
-
-pub(crate) fn wall_clock() -> Time {
-    if let Some(clock) = WALL_CLOCK.get() {
-        return clock();
-    }
-
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_nanos()).unwrap_or(i64::MAX)
-}
-
-/// Zero when `to` is not later than `from`.
-pub(crate) fn span(from: Time, to: Time) -> Duration {
-    Duration::from_nanos(u64::try_from(to.saturating_sub(from)).unwrap_or(0))
 }

@@ -1,10 +1,12 @@
 //! Rate limits of receivers. All lanes that send to one URL or key share a [`Destination`], so a `Retry-After` pauses
 //! them all. For a while after the pause they take turns, so that a limit that still holds costs one request.
 
-use crate::{DeliveryError, FailureCause, Pause, Settings};
+use crate::{DeliveryError, FailureCause};
 use limits::Backoff;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -12,6 +14,13 @@ use tokio::sync::OwnedMutexGuard;
 
 /// How long lanes take turns after a pause.
 const PROBATION: Duration = Duration::from_secs(30);
+
+/// A receiver's `Retry-After`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Pause {
+    destination: u64,
+    duration: Duration,
+}
 
 /// Cheap to clone. Keys are hashed because they contain secrets.
 #[derive(Clone, Debug, Default)]
@@ -95,13 +104,17 @@ impl Destination {
     pub(crate) async fn turn(self: Arc<Self>) -> Turn {
         let guard = self.turn.clone().lock_owned().await;
         while let Some(until) = self.paused_until(Instant::now()) {
-            crate::deliver::sleep_until(until).await;
+            crate::clock::sleep_until(until).await;
         }
         Turn { destination: self, _guard: guard }
     }
 
     /// Starts a pause if the result of an attempt asks for one. Returns it if the receiver has named its duration.
-    pub(crate) fn record(&self, result: &Result<(), DeliveryError>, settings: &Settings) -> Option<Pause> {
+    pub(crate) fn record(
+        &self,
+        result: &Result<(), DeliveryError>,
+        backoff: RangeInclusive<Duration>,
+    ) -> Option<Pause> {
         let mut limit = self.limit.lock();
         let now = Instant::now();
         let Err(error) = result else {
@@ -119,8 +132,8 @@ impl Destination {
         }
 
         let pause = match error.retry_after {
-            Some(requested) => requested.max(settings.backoff_min),
-            None => Backoff::new(settings.backoff_min, settings.backoff_max).jittered(limit.pauses, 0),
+            Some(requested) => requested.max(*backoff.start()),
+            None => Backoff::new(*backoff.start(), *backoff.end()).jittered(limit.pauses, 0),
         };
         limit.paused_until = limit.paused_until.max(Some(now + pause));
         error.retry_after.map(|duration| Pause { destination: self.key, duration })

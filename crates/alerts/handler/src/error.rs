@@ -1,7 +1,10 @@
 //! Errors of handler definitions and of deliveries.
 
-use crate::secrets::HIDDEN;
+use routing::secrets::HIDDEN;
 use std::time::Duration;
+
+/// The message of the log line. The line names the kind, too.
+pub(crate) const FAILED: &str = "failed to send event";
 
 /// A handler definition that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! The minimal notification that replaces one whose content the receiver refused.
 
-use crate::web::clip;
 use alert_types::Delivery;
+use http_client::clip;
 use model::{Event, EventState, Row, Value};
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@
 //! than the section, the handler *borrows* them. The API accepts no new handler that does, and no override that makes one do so.
 //! Sending checks nothing, so that stored handlers and those of the load directory keep paging.
 
-use crate::handlers::find;
+use crate::kapacitor::find;
 use crate::{HandlerKind, KINDS, OptionDef, settings};
 use alert_types::HandlerSpec;
 use config::Config;

@@ -1,8 +1,8 @@
 //! Links from notifications to the console. Without `external-url` there are none, and payloads are Kapacitor's.
 
 use crate::markup::Markup;
-use crate::message::is_summary;
-use crate::service_test;
+use crate::origins::is_summary;
+use crate::sample;
 use alert_types::Delivery;
 use config::Config;
 use model::TagSet;
@@ -42,7 +42,7 @@ impl Links {
     /// The alert's page, or for the summary of an `aggregate` the list of its alerts.
     pub fn page(&self, delivery: &Delivery) -> Option<String> {
         let event = &delivery.event;
-        if *event.node == *service_test::NODE {
+        if *event.node == *sample::NODE {
             return self.list(None, &TagSet::empty());
         }
         if !is_summary(event) {

@@ -8,8 +8,8 @@ mod stream;
 
 pub(crate) use server::{Security, Server};
 
+use crate::error::FAILED;
 use crate::http::{Clients, chain};
-use crate::web::FAILED;
 use crate::{BuildError, DeliveryError, FailureCause};
 use config::Config;
 use connect::Connector;

@@ -9,7 +9,7 @@ pub(crate) use declare::{
 };
 
 use crate::BuildError;
-use crate::secrets::HIDDEN;
+use routing::secrets::HIDDEN;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -6,8 +6,6 @@ use alert_types::HandlerSpec;
 use alert_types::spec::Options;
 use serde_json::Value;
 
-pub(crate) use routing::secrets::HIDDEN;
-
 /// The options of a handler, redacted for API responses.
 pub fn shown_options(spec: &HandlerSpec) -> Options {
     let shown = |(name, value): (&String, &Value)| {
@@ -62,23 +60,10 @@ fn def(spec: &HandlerSpec, name: &str) -> Option<&'static OptionDef> {
     kind.options.iter().find(|def| def.is_named(name))
 }
 
-/// Hides a string, or the strings in an object.
-pub(crate) fn hide(value: &Value) -> Value {
-    match value {
-        Value::String(text) if !text.is_empty() => HIDDEN.into(),
-        Value::Object(fields) => fields.iter().map(|(name, value)| (name.clone(), hide(value))).collect(),
-        other => other.clone(),
-    }
-}
-
-/// Hides all of a URL but its scheme and host.
-pub(crate) fn hide_in_url(value: &Value) -> Value {
-    value.as_str().map_or_else(|| value.clone(), |url| config::address::shown_url(url).into())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use routing::secrets::HIDDEN;
     use serde_json::json;
 
     fn post(options: Value) -> HandlerSpec {

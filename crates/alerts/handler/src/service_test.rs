@@ -1,38 +1,11 @@
 //! Service tests (`kapacitor service-tests`): the service's handler sends one event, bypassing the queue.
 
-use crate::{HandlerKind, KINDS, hosts, settings};
-use alert_types::{Delivery, DeliveryId, HandlerSpec};
+use crate::kapacitor::{Start, Target};
+use crate::{HandlerKind, KINDS, hosts, sample, settings};
+use alert_types::{Delivery, HandlerSpec};
 use config::Config;
-use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
+use model::{Event, Level, TagSet, Time};
 use serde_json::{Map, Value};
-use std::sync::Arc;
-
-/// The node of a test's event. No alert is behind it.
-pub(crate) const NODE: &str = "service-test";
-
-/// An option of a test: its name, what it sets, and its value unless the user gives another.
-pub type TestOption = (&'static str, Target, Start);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    /// The option of the handler with this name.
-    Option(&'static str),
-    Id,
-    Message,
-    Details,
-    Level,
-    /// Measurement, task and tags, as an object.
-    Data,
-    /// Clients expect the option, but it changes nothing.
-    Nothing,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Start {
-    Json(&'static str),
-    /// The setting with this name in the service's section.
-    Setting(&'static str),
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceTest {
@@ -96,7 +69,7 @@ pub(crate) fn delivery(
         }
     }
 
-    let mut event = event(now);
+    let mut event = sample::event(now);
     let mut handler = Map::new();
     for (name, target, _) in kind.test {
         let value = options.remove(*name).unwrap_or_default();
@@ -111,57 +84,7 @@ pub(crate) fn delivery(
             "the {secret} of [{name}] is stored for another host than that of the url"
         )));
     }
-    Some(Ok(with(event, handler)))
-}
-
-/// The delivery of a test for a handler of a topic or a script.
-pub(crate) fn sample() -> Delivery {
-    with(event(0), HandlerSpec::new("service-test", "", Map::new()))
-}
-
-fn with(event: Event, handler: HandlerSpec) -> Delivery {
-    Delivery {
-        id: DeliveryId(0),
-        created: event.state.time,
-        event: Arc::new(event),
-        topic: "service-test".into(),
-        handler: Arc::new(handler),
-        previous_level: Level::Ok,
-        attempts: 0,
-        next_at: 0,
-        provisional: false,
-        variant: 0,
-        group: None,
-    }
-}
-
-fn event(now: Time) -> Event {
-    Event {
-        // The time gives each test a different idempotency key.
-        identity: Identity { shard: 0, index: now.unsigned_abs(), sequence: 0 },
-        topics: vec!["service-test".into()],
-        state: EventState {
-            id: "service-test".into(),
-            message: "test message".into(),
-            details: String::new(),
-            time: now,
-            duration: 0,
-            level: Level::Critical,
-        },
-        previous_level: Level::Ok,
-        recoverable: true,
-        name: Name::default(),
-        task: Name::default(),
-        group: Name::default(),
-        category: Name::default(),
-        tags: TagSet::empty(),
-        fields: Vec::new(),
-        data: Vec::new(),
-        node: NODE.into(),
-        purpose: Purpose::Alert,
-        inhibits: None,
-        via: Vec::new(),
-    }
+    Some(Ok(sample::delivery_of(event, handler)))
 }
 
 fn set(

@@ -1,70 +1,43 @@
-//! The messages of the services that both handlers and routed receivers notify, and the requests that carry them.
-//! `handlers/` fills a message from Kapacitor's options, and `receivers/` from Alertmanager's keys.
+//! What handlers are built from: the configuration, and the clients and connections that they share.
 
-/// Declares a JSON object that omits its empty fields. A field that must be sent even if it is empty is an `Option`.
-macro_rules! payload {
-    ($(#[$about:meta])* struct $name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty,)* }) => {
-        $(#[$about])*
-        #[derive(Clone, Debug, Default, serde::Serialize)]
-        pub(crate) struct $name {
-            $($(#[$attribute])* #[serde(skip_serializing_if = "crate::services::PayloadField::is_omitted")] pub $field: $type,)*
-        }
-    };
-}
-pub(crate) use payload;
+use crate::charts::ChartSource;
+use crate::connections::{kafka, mqtt};
+use crate::destination::Destinations;
+use crate::http::{Clients, Endpoints};
+use crate::links::Links;
+use crate::mail::Mailer;
+use crate::origins::MessageTemplates;
+use arc_swap::ArcSwapOption;
+use config::Config;
+use routing::Routes;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
 
-pub(crate) mod discord;
-pub(crate) mod email;
-pub(crate) mod jira;
-pub(crate) mod opsgenie;
-pub(crate) mod pagerduty;
-pub(crate) mod pushover;
-pub(crate) mod slack;
-pub(crate) mod sns;
-pub(crate) mod teams;
-pub(crate) mod telegram;
-pub(crate) mod victorops;
-pub(crate) mod webex;
-
-use serde_json::{Map, Value};
-
-/// A field of a [`payload`].
-pub(crate) trait PayloadField {
-    fn is_omitted(&self) -> bool;
-}
-
-impl PayloadField for String {
-    fn is_omitted(&self) -> bool {
-        self.is_empty()
-    }
+#[derive(Debug, Default)]
+pub struct Services {
+    /// The kinds in `-disable-handlers`, which may also list `sideload`.
+    pub disabled: BTreeSet<String>,
+    pub config: Arc<Config>,
+    /// URL of this member's API. Notifications that always have a link use it unless `external-url` is set.
+    pub url: String,
+    /// Named receivers of `post` (`[[httppost]]`).
+    pub endpoints: Endpoints,
+    pub clients: Clients,
+    pub destinations: Destinations,
+    pub messages: MessageTemplates,
+    pub charts: ChartSource,
+    pub mailer: Mailer,
+    pub kafka: kafka::Clusters,
+    pub mqtt: mqtt::Brokers,
+    /// The server's own files and directories, which no handler may write to.
+    pub own_paths: Vec<PathBuf>,
+    /// The routing tree, which has the settings of its receivers.
+    pub routes: Arc<ArcSwapOption<Routes>>,
 }
 
-impl PayloadField for bool {
-    fn is_omitted(&self) -> bool {
-        !self
-    }
-}
-
-impl PayloadField for Value {
-    fn is_omitted(&self) -> bool {
-        self.is_null()
-    }
-}
-
-impl PayloadField for Map<String, Value> {
-    fn is_omitted(&self) -> bool {
-        self.is_empty()
-    }
-}
-
-impl<T> PayloadField for Vec<T> {
-    fn is_omitted(&self) -> bool {
-        self.is_empty()
-    }
-}
-
-impl<T> PayloadField for Option<T> {
-    fn is_omitted(&self) -> bool {
-        self.is_none()
+impl Services {
+    pub(crate) fn links(&self) -> Links {
+        Links::new(&self.config)
     }
 }

@@ -1,6 +1,5 @@
 //! The templates in the options of handlers, and the event as they see it: Kapacitor's `alert.TemplateData`.
 
-use crate::view::cell_value;
 use crate::{BuildError, DeliveryError, FailureCause};
 use model::{Event, Name};
 use serde_json::{Map, Value as Json};
@@ -169,5 +168,17 @@ impl Values {
             Ok((name.clone(), value))
         });
         entries.collect()
+    }
+}
+
+pub(crate) fn cell_value(value: &model::Value) -> Value<'_> {
+    match value {
+        model::Value::Null => Value::Nil,
+        model::Value::Float(number) => Value::Float(*number),
+        model::Value::Int(number) => Value::Int(*number),
+        model::Value::Bool(truth) => Value::Bool(*truth),
+        model::Value::Str(text) => Value::from(&**text),
+        model::Value::Time(nanos) => Value::time(*nanos),
+        model::Value::Duration(nanos) => Value::Duration(*nanos),
     }
 }

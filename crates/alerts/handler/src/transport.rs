@@ -1,10 +1,10 @@
 //! The settings that all requests of a web handler share: connection, credentials and timeout.
 
+use crate::error::FAILED;
 use crate::http::Clients;
-use crate::web::{FAILED, basic};
 use crate::{BuildError, DeliveryError};
 use http_client::oauth::{Grant, Tokens};
-use http_client::{Connection, Proxy};
+use http_client::{Connection, Proxy, basic};
 use reqwest::{Client, Url};
 use std::time::Duration;
 

@@ -88,7 +88,7 @@ impl Gate {
             withheld.latest.pop_front();
         }
 
-        withheld.latest.push_back(Effect { time: crate::deliver::wall_clock(), source, what });
+        withheld.latest.push_back(Effect { time: crate::clock::wall_clock(), source, what });
         true
     }
 

@@ -1,20 +1,12 @@
 //! Finds the services that cannot send alerts with the current configuration: a file may be gone, or a service may have
 //! been removed or disabled since its handlers were accepted.
 
-use crate::handlers::{BuildResult, Handlers, find};
-use crate::web::unusable;
-use crate::{BuildError, KINDS, hosts, service_test};
+use crate::client::{BuildResult, unusable};
+use crate::kapacitor::find;
+use crate::{BuildError, Handlers, KINDS, ServiceProblem, hosts, service_test};
 use alert_types::HandlerSpec;
 use serde_json::json;
 use std::collections::BTreeSet;
-
-/// Why a service cannot send anything.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ServiceProblem {
-    pub why: String,
-    /// The service is disabled. Alerts stay queued for a broken service, but are dropped for a disabled one.
-    pub is_off: bool,
-}
 
 /// A service's section in the configuration, or the kind of handlers that have none.
 pub type Service = &'static str;
@@ -23,7 +15,8 @@ impl Handlers {
     /// The handler of a definition that was accepted before. If it cannot work now, its attempts fail and are repeated.
     pub(crate) fn accepted(&self, spec: &HandlerSpec) -> BuildResult {
         let is_routed = *spec.kind == *alert_types::RECEIVER;
-        let built = if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) };
+        let built =
+            if is_routed { crate::alertmanager::build(spec, self.services()) } else { self.build(spec) };
         match built {
             Err(error @ BuildError::Disabled(_)) => Err(error),
             Err(error) => unusable(error.to_string()),

@@ -1,6 +1,6 @@
 //! An event as templates of handlers see it: Kapacitor's `alert.Data`.
 
-use crate::template_data::TemplateData;
+use crate::template_data::{TemplateData, cell_value};
 use model::{Event, Level, Row};
 use template::{JsonOutcome, LEVEL, List, Object, Slot, TimeZone, Value};
 
@@ -197,17 +197,5 @@ impl List for Cells<'_> {
 
     fn get(&self, index: usize) -> Option<Value<'_>> {
         self.0.get(index).map(|cell| cell.as_ref().map_or(Value::Nil, cell_value))
-    }
-}
-
-pub(crate) fn cell_value(value: &model::Value) -> Value<'_> {
-    match value {
-        model::Value::Null => Value::Nil,
-        model::Value::Float(number) => Value::Float(*number),
-        model::Value::Int(number) => Value::Int(*number),
-        model::Value::Bool(truth) => Value::Bool(*truth),
-        model::Value::Str(text) => Value::from(&**text),
-        model::Value::Time(nanos) => Value::time(*nanos),
-        model::Value::Duration(nanos) => Value::Duration(*nanos),
     }
 }

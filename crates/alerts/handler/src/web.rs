@@ -1,24 +1,23 @@
 //! Handlers that notify a web service over HTTP. Each kind only describes its requests.
 
 use crate::charts::{Charts, log_refusal};
+use crate::client::{AttemptFuture, BuildResult, LIMITS, Limits, ReceiverClient, Retry, disabled, unusable};
 use crate::destination::Destination;
-use crate::handlers::{AttemptFuture, BuildResult, Limits, ReceiverClient, Retry, Services};
+use crate::error::FAILED;
 use crate::http::{RESPONSE_BYTES_MAX, chain, rejected};
-use crate::secrets::HIDDEN;
 use crate::transport::{Transport, TransportSettings, credentials};
-use crate::{BuildError, DeliveryError, FailureCause, ServiceProblem, multipart, service_test};
+use crate::{DeliveryError, FailureCause, Services, multipart, sample};
 use alert_types::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
 use reqwest::{Method, Response, StatusCode, Url};
+use routing::secrets::HIDDEN;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use http_client::{FORM, basic, clip, error_message, form};
+pub(crate) use http_client::{FORM, basic, error_message, form};
 
-/// The message of the log line. The line names the kind, too.
-pub(crate) const FAILED: &str = "failed to send event";
 /// The longest delay that a response may request.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
@@ -183,7 +182,7 @@ impl Web {
         }
 
         // A request that is not sent shows whether the URL can be used.
-        let sample = (self.request)(&service_test::sample(), &Retry::default()).ok().flatten();
+        let sample = (self.request)(&sample::delivery(), &Retry::default()).ok().flatten();
         let url = sample.map(|request| request.url);
         if let Some(Err(error)) = url.as_deref().map(Url::parse) {
             return unusable(format!("its URL cannot be used: {error}; write it as https://host/path"));
@@ -217,48 +216,6 @@ impl Web {
 /// For services that report failures only by the HTTP status.
 pub(crate) fn by_status(_: &Value) -> Option<DeliveryError> {
     None
-}
-
-/// A handler whose service is disabled. As in Kapacitor its task runs, because other handlers may work.
-pub(crate) fn disabled(section: &str) -> BuildResult {
-    let why = format!("service is not enabled; set enabled = true in [{section}] of the configuration");
-    Ok(Arc::new(ServiceProblem { why, is_off: true }))
-}
-
-/// A handler whose attempts fail until the configuration is fixed.
-pub(crate) fn unusable(why: String) -> BuildResult {
-    Ok(Arc::new(ServiceProblem { why, is_off: false }))
-}
-
-/// Rejects a handler that names an unknown workspace. While the whole service is disabled, its tasks run as with
-/// [`disabled`].
-pub(crate) fn no_workspace(section: &str, name: &str, enabled: bool) -> BuildResult {
-    if !enabled {
-        return disabled(section);
-    }
-    let why =
-        format!("workspace id not found: the configuration has no [[{section}]] with workspace = {name:?}");
-    Err(BuildError::Invalid(why))
-}
-
-pub(crate) const LIMITS: Limits =
-    Limits { timeout: Duration::from_secs(30), concurrency_max: 4, attempts_max: None };
-
-impl ReceiverClient for ServiceProblem {
-    fn limits(&self) -> Limits {
-        LIMITS
-    }
-
-    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
-        let retryable = !self.is_off;
-        Box::pin(
-            async move { Err(DeliveryError { retryable, ..DeliveryError::permanent(FAILED, &self.why) }) },
-        )
-    }
-
-    fn unusable(&self) -> Option<&ServiceProblem> {
-        Some(self)
-    }
 }
 
 struct WebClient {

@@ -18,7 +18,7 @@ fn kinds() -> Vec<&'static str> {
 }
 
 fn options(kind: &str) -> impl Iterator<Item = &'static handler::OptionDef> + use<> {
-    handler::handlers::find(kind).expect("a kind").options.iter()
+    handler::kapacitor::find(kind).expect("a kind").options.iter()
 }
 
 fn credentials(kind: &str) -> Vec<&'static str> {

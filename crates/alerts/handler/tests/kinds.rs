@@ -328,7 +328,7 @@ async fn tcp_refused_and_then_up() {
 #[tokio::test]
 async fn definitions_are_checked() {
     let services =
-        Services { disabled: Services::parse_disabled("tcp, exec, slack,").unwrap(), ..Services::default() };
+        Services { disabled: handler::parse_disabled("tcp, exec, slack,").unwrap(), ..Services::default() };
     let rig = Rig::with(fast(), services);
     for (kind, options, expected) in [
         ("log", json!({ "path": "/tmp/x" }), ""),
@@ -432,13 +432,13 @@ async fn definitions_are_checked() {
 
 #[test]
 fn misspelt_kinds_are_not_disabled_in_silence() {
-    let refused = Services::parse_disabled("log,exce").unwrap_err();
+    let refused = handler::parse_disabled("log,exce").unwrap_err();
     assert_eq!(refused, "-disable-handlers: unknown kind \"exce\"; did you mean \"exec\"?");
 }
 
 #[tokio::test]
 async fn deliveries_to_a_disabled_kind_are_dropped() {
-    let services = Services { disabled: Services::parse_disabled("tcp").unwrap(), ..Services::default() };
+    let services = Services { disabled: handler::parse_disabled("tcp").unwrap(), ..Services::default() };
     let mut rig = Rig::with(fast(), services);
     rig.deliverer.submit(delivery(1, "e", Level::Info, &spec("t", "tcp", json!({ "address": "x:1" }))));
     let DeliveryReport::Dropped { reason, error, .. } = rig.report().await else {

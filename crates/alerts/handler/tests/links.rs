@@ -180,7 +180,7 @@ async fn a_service_test_links_to_the_console() {
 /// the host `remote` has its own generator URL.
 pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
     let tree = format!("route: {{receiver: ops}}\nreceivers:\n  - name: ops\n    {integration}\n");
-    let routes = Arc::new(handler::receivers::parse(&tree).expect("a valid tree"));
+    let routes = Arc::new(handler::alertmanager::parse(&tree).expect("a valid tree"));
     rig.deliverer.set_routes(Some(&routes));
 
     let alerts = hosts.iter().map(|&host| {

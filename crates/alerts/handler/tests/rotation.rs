@@ -3,7 +3,7 @@
 use crate::common::{Receiver, Rig, fast};
 use crate::links::routed;
 use alert_types::{Delivery, DeliveryId};
-use handler::receivers::confirm_files;
+use handler::alertmanager::confirm_files;
 use handler::{DeliveryReport, Peers, RemoteAttempt, RemoteResult};
 use routing::{Routes, secret_files};
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ impl Member {
         );
         let text = text.replace("URL", &format!("'{url}'"));
         let document =
-            handler::receivers::read(&text, &directory.path().join("am.yml"), &mut Vec::new()).unwrap();
+            handler::alertmanager::read(&text, &directory.path().join("am.yml"), &mut Vec::new()).unwrap();
 
         let rig = Rig::new(fast());
         let page = routed(&rig, "webhook_configs: [{}]", &["a"]);

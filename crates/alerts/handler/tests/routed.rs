@@ -270,7 +270,7 @@ async fn a_page_is_not_dropped_if_its_receiver_is_renamed_as_the_attempt_starts(
     let page = routed(&rig, &webhook, &["a"]);
 
     let renamed = format!("route: {{receiver: team}}\nreceivers:\n  - name: team\n    {webhook}\n");
-    rig.deliverer.set_routes(Some(&Arc::new(handler::receivers::parse(&renamed).unwrap())));
+    rig.deliverer.set_routes(Some(&Arc::new(handler::alertmanager::parse(&renamed).unwrap())));
     assert!(rig.deliverer.submit(page));
 
     assert!(rig.failure().await.contains("the routing tree no longer has it"));
@@ -345,7 +345,7 @@ async fn request_in_file(top: &str, integration: &str) -> Request {
     let delivery = routed(&rig, &with_url(integration), &["<a>"]);
 
     let file = with_url(&format!("{top}\nreceivers:\n  - name: ops\n    {integration}\n"));
-    rig.deliverer.set_routes(Some(&Arc::new(handler::receivers::parse(&file).expect("a valid tree"))));
+    rig.deliverer.set_routes(Some(&Arc::new(handler::alertmanager::parse(&file).expect("a valid tree"))));
     assert!(rig.deliverer.submit(delivery));
     rig.delivered(1).await;
     receiver.requests(1).await.remove(0)

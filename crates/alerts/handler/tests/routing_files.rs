@@ -7,7 +7,7 @@ const URL: &str = "https://receiver.example/s3cret";
 
 fn read(text: &str, directory: &Path) -> (Result<Value, String>, Vec<String>) {
     let mut warnings = Vec::new();
-    (handler::receivers::read(text, &directory.join("alertmanager.yml"), &mut warnings), warnings)
+    (handler::alertmanager::read(text, &directory.join("alertmanager.yml"), &mut warnings), warnings)
 }
 
 /// The mapping at a dotted path, which is created. Lists have one item.

@@ -46,11 +46,11 @@ impl Engine {
         let offered = secret_files::take(&mut document);
         let given = document.clone();
         let mut errors = secrets::restore(&mut document, stored);
-        errors.extend(handler::receivers::moved_secrets(&given, &document, stored));
+        errors.extend(handler::alertmanager::moved_secrets(&given, &document, stored));
 
         // A member of version 5 would show the files in exports, and then refuse those.
         let mut files = if self.catalog().has_version_6() {
-            handler::receivers::confirm_files(&document, offered, stored)
+            handler::alertmanager::confirm_files(&document, offered, stored)
         } else {
             SecretFiles::new()
         };
@@ -66,7 +66,7 @@ impl Engine {
         }
 
         let (routes, findings) = Routes::read(document);
-        let findings = handler::receivers::check(&routes, findings);
+        let findings = handler::alertmanager::check(&routes, findings);
         errors.extend(findings.errors);
         if !errors.is_empty() {
             return Err(TaskError::Invalid(

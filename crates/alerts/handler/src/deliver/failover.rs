@@ -1,11 +1,11 @@
 //! Chooses the member that makes a lane's next attempt. While the receiver is unreachable, the members take turns, so that it
 //! gets no more attempts than from a single server. The first one that reaches it continues until this member can connect again.
 
-use super::queue::Job;
+use super::attempt::{Outcome, observed_attempt};
 use super::remote::{RemoteAttempt, RemoteResult, integration_digest};
-use super::runner::{Outcome, observed_attempt};
 use super::{Deliverer, LaneName, Shared};
-use crate::FailureCause;
+use crate::{FailureCause, ReceiverClient, Retry};
+use alert_types::Delivery;
 use http_client::reachability;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -13,6 +13,14 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// An attempt to make.
+pub(super) struct Job {
+    pub delivery: Delivery,
+    pub handler: Arc<dyn ReceiverClient>,
+    pub retry: Retry,
+    pub failover: Arc<Mutex<Failover>>,
+}
 
 /// Which member makes a lane's attempts.
 #[derive(Clone, Default)]

@@ -1,8 +1,9 @@
 //! A lane: the queue of one handler of one topic. The deliverer fills it, and the runner drains it.
 
+use super::attempt::Outcome;
 use super::queue::{Queue, Step};
-use super::runner::Outcome;
-use super::{LaneStats, Shared, span};
+use super::{LaneStats, Shared};
+use crate::clock::span;
 use crate::destination::Turn;
 use crate::{DeliveryError, Handlers};
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};

@@ -1,6 +1,7 @@
 //! Test notifications for the handlers of topics and the integrations of the routing tree.
 
-use super::{Deliverer, runner, wall_clock};
+use super::{Deliverer, runner};
+use crate::clock::wall_clock;
 use crate::{Retry, service_test};
 use alert_types::{Delivery, EventKey, HandlerSpec, ReceiverKind};
 use model::{Event, EventState, Identity, Level, Name, TagSet};

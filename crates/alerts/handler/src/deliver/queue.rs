@@ -1,7 +1,8 @@
 //! A lane's queue: ordering, retries, backoff and limits. It chooses the next step, which the runner executes.
 
-use super::failover::Failover;
-use super::{DeliveryReport, Settings, Shared, span, wall_clock};
+use super::failover::{Failover, Job};
+use super::{DeliveryReport, Settings, Shared};
+use crate::clock::{span, wall_clock};
 use crate::destination::{Destination, Turn};
 use crate::{BuildError, DeliveryError, FailureCause, Handlers, ReceiverClient, Retry};
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};
@@ -67,14 +68,6 @@ pub(super) struct Counts {
     pub retried: u64,
     pub dropped: u64,
     pub last_error: String,
-}
-
-/// An attempt to make.
-pub(super) struct Job {
-    pub delivery: Delivery,
-    pub handler: Arc<dyn ReceiverClient>,
-    pub retry: Retry,
-    pub failover: Arc<Mutex<Failover>>,
 }
 
 /// The next step of a lane's runner.

@@ -1,8 +1,8 @@
 //! Attempts that one member makes for another. The queue, the order and the retries stay with the receiver's owner.
 
 use super::Deliverer;
-use super::runner::{self, Outcome};
-use crate::{DeliveryError, FailureCause, Handlers, Retry};
+use super::attempt::{Outcome, observed_attempt};
+use crate::{DeliveryError, FailureCause, Handlers, Pause, Retry};
 use alert_types::Delivery;
 use serde::{Deserialize, Serialize};
 use std::pin::Pin;
@@ -26,13 +26,6 @@ pub trait Peers: Send + Sync {
 
     /// Calls [`Deliverer::pause`] on all other members.
     fn announce(&self, pause: Pause);
-}
-
-/// A receiver's `Retry-After`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Pause {
-    pub(crate) destination: u64,
-    pub(crate) duration: Duration,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -137,8 +130,7 @@ impl RemoteAttempt {
             return RemoteResult::not_attempted("the receiver has asked for a pause");
         }
 
-        let (result, unreachable) =
-            runner::observed_attempt(&delivery, &*handler, &mut retry, connect_timeout).await;
+        let (result, unreachable) = observed_attempt(&delivery, &*handler, &mut retry, connect_timeout).await;
         let Err(failure) = result else { return RemoteResult::Delivered(retry) };
         let error = failure.to_string();
 

@@ -1,20 +1,20 @@
 //! The task that drains a lane. It runs until the lane is empty.
 
+use super::attempt::Outcome;
+use super::failover::Job;
 use super::lane::Lane;
-use super::queue::{Job, Step};
+use super::queue::Step;
 use super::{Shared, failover};
+use crate::clock::sleep_until;
 use crate::destination::{Destination, Turn};
-use crate::{DeliveryError, FailureCause, ReceiverClient, Retry, fallback};
-use alert_types::{Delivery, DeliveryId};
+use crate::{DeliveryError, Retry};
+use alert_types::DeliveryId;
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::task::{Id, JoinError, JoinSet};
-
-/// The result of an attempt, and what it implies for the next one.
-pub(super) type Outcome = (Result<(), DeliveryError>, Retry);
 
 /// The attempts in flight. Each is a separate task, so a handler that panics fails only its attempt.
 #[derive(Default)]
@@ -29,7 +29,8 @@ impl Attempts {
         let destination = job.handler.destination().cloned();
         let task = self.tasks.spawn(async move {
             let (result, retry) = failover::attempt(&shared, job).await;
-            let pause = destination.and_then(|destination| destination.record(&result, &shared.settings));
+            let backoff = shared.settings.backoff_min..=shared.settings.backoff_max;
+            let pause = destination.and_then(|destination| destination.record(&result, backoff));
             if let Some((pause, peers)) = pause.zip(shared.peers.get()) {
                 peers.announce(pause);
             }
@@ -51,60 +52,6 @@ impl Attempts {
 
 fn panicked(error: &JoinError) -> DeliveryError {
     DeliveryError::retryable("the handler failed because of a bug, please report it", error)
-}
-
-/// Also returns the receiver's address if the attempt has failed without reaching it.
-pub(super) async fn observed_attempt(
-    delivery: &Delivery,
-    handler: &dyn ReceiverClient,
-    retry: &mut Retry,
-    connect_timeout: Option<Duration>,
-) -> (Result<(), DeliveryError>, Option<String>) {
-    let (result, unreachable) =
-        http_client::reachability::observe(connect_timeout, attempt(delivery, handler, retry)).await;
-    let may_fail_over = result.as_ref().is_err_and(|error| {
-        // The wait after a failed login still applies, but another member may have a newer password.
-        let is_paused = error.retry_after.is_some() && !error.is_login_failure;
-        error.retryable && !is_paused && error.reached.is_empty()
-    });
-    (result, if may_fail_over { unreachable } else { None })
-}
-
-/// Sends the notification, or the minimal one once the receiver has refused its content.
-pub(super) async fn attempt(
-    delivery: &Delivery,
-    handler: &dyn ReceiverClient,
-    retry: &mut Retry,
-) -> Result<(), DeliveryError> {
-    let mut refusal = None;
-    if !retry.is_plain() {
-        match send(delivery, handler, retry).await {
-            Err(error) if error.cause == FailureCause::Content => {
-                retry.refusal = Some(error.to_string());
-                refusal = Some(error);
-            }
-            result => return result,
-        }
-    }
-
-    let result = send(&fallback::minimal(delivery), handler, retry).await;
-    // If the minimal notification is refused too, report the original refusal.
-    result.map_err(|error| if error.retryable { error } else { refusal.unwrap_or(error) })
-}
-
-pub(super) async fn send(
-    delivery: &Delivery,
-    handler: &dyn ReceiverClient,
-    retry: &Retry,
-) -> Result<(), DeliveryError> {
-    let limit = handler.limits().timeout;
-    match tokio::time::timeout(limit, handler.deliver(delivery, retry)).await {
-        Ok(result) => result,
-        Err(_) => {
-            Err(DeliveryError::retryable("delivery took too long", format!("no success within {limit:?}"))
-                .caused_by(FailureCause::NoResponse))
-        }
-    }
 }
 
 /// A lane's place in the queue of a destination. It is kept while the lane wakes up for other reasons.
@@ -143,17 +90,6 @@ pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
                 return;
             }
         }
-    }
-}
-
-/// A timer that fires this late indicates that the process was frozen.
-const LATE: Duration = Duration::from_secs(1);
-
-pub(crate) async fn sleep_until(until: Instant) {
-    tokio::time::sleep_until(until.into()).await;
-    if until.elapsed() > LATE {
-        // Another member may have made the delivery meanwhile. Allow time for it to be cancelled here.
-        tokio::time::sleep(LATE).await;
     }
 }
 

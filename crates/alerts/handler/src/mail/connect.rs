@@ -2,8 +2,8 @@
 
 use super::stream::{EncryptedStream, duplicate};
 use super::{Security, Server, code, failed};
+use crate::error::FAILED;
 use crate::http::{Clients, chain};
-use crate::web::FAILED;
 use crate::{BuildError, DeliveryError};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

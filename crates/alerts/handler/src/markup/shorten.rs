@@ -1,6 +1,6 @@
 //! Shortens a message without breaking its markup.
 
-use crate::web::clip;
+use http_client::clip;
 use template::{MarkedText, Origin};
 
 pub(super) struct Shortened {

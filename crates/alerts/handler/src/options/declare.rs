@@ -1,9 +1,9 @@
 //! How the kinds of handlers declare their options. Scripts, topic handlers, checks and the manual follow from it.
 
 use super::OptionKind;
-use crate::secrets;
 use pipeline::args::{self, Args, ArgumentError};
 use pipeline::nodes::alert::handlers::{Setter, field, flag};
+use routing::secrets::HIDDEN;
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,7 @@ impl OptionDef {
 
     /// API responses hide the value.
     pub(crate) const fn secret(mut self) -> OptionDef {
-        self.hide = Some(secrets::hide);
+        self.hide = Some(hide_strings);
         self
     }
 
@@ -94,7 +94,7 @@ pub(crate) const fn text(name: &'static str, properties: Names, about: &'static 
 /// The URL that the handler sends to. API responses show only its scheme and host.
 pub(crate) const fn url(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     let mut option = text(name, properties, about).address();
-    option.hide = Some(secrets::hide_in_url);
+    option.hide = Some(hide_in_url);
     option
 }
 
@@ -186,4 +186,20 @@ fn add_pair<T: args::Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Res
     let value = a.get::<T>(1)?;
     option[name] = value.into();
     Ok(())
+}
+
+/// Hides a string, or the strings in an object.
+fn hide_strings(value: &Value) -> Value {
+    match value {
+        Value::String(text) if !text.is_empty() => HIDDEN.into(),
+        Value::Object(fields) => {
+            fields.iter().map(|(name, value)| (name.clone(), hide_strings(value))).collect()
+        }
+        other => other.clone(),
+    }
+}
+
+/// Hides all of a URL but its scheme and host.
+fn hide_in_url(value: &Value) -> Value {
+    value.as_str().map_or_else(|| value.clone(), |url| config::address::shown_url(url).into())
 }

@@ -86,7 +86,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             Content::Handler { topic: topic.as_str().into(), spec, refers_to_secrets }
         }
         (Kind::Routes, _) => {
-            Content::Routes(handler::receivers::read(&file.text, &root.join(&file.path), warnings)?)
+            Content::Routes(handler::alertmanager::read(&file.text, &root.join(&file.path), warnings)?)
         }
         (Kind::Table, _) => Content::Table {
             name: id.into(),

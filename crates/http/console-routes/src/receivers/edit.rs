@@ -25,7 +25,7 @@ struct Form {
 }
 
 fn kind_of(spec: &HandlerSpec) -> Option<&'static HandlerKind> {
-    handler::handlers::find(&spec.kind).ok()
+    handler::kapacitor::find(&spec.kind).ok()
 }
 
 /// Whether a key of a handler's options is the one that a field has.

@@ -17,7 +17,7 @@ pub fn kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 fn declared(essentials: &Essentials) -> Vec<OptionField> {
-    let Ok(kind) = handler::handlers::find(essentials.kind) else { return Vec::new() };
+    let Ok(kind) = handler::kapacitor::find(essentials.kind) else { return Vec::new() };
     let mut declared = add::declared(essentials.sort, kind);
     declared.retain(|field| !field.is_advanced);
     declared
@@ -123,7 +123,7 @@ mod tests {
             let receiver = receiver("ops", essentials.kind, &form).expect("a complete form");
             let (routes, findings) =
                 routing::Routes::read(json!({ "route": { "receiver": "ops" }, "receivers": [receiver] }));
-            let findings = handler::receivers::check(&routes, findings);
+            let findings = handler::alertmanager::check(&routes, findings);
             let mut warnings = findings.warnings.iter();
             let has_no_other_warning =
                 warnings.all(|warning| warning.message.contains("end date for Opsgenie"));

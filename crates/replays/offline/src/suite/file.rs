@@ -305,7 +305,7 @@ impl Reader<'_> {
     fn routes(&mut self, place: Location, name: &str) -> Result<String, TestFileError> {
         let path = self.resolve(name);
         let text = self.at(place, read(&path).map_err(|error| format!("cannot read {name}: {error}")))?;
-        let routes = handler::receivers::parse(&text).map_err(|why| whole(&path, why))?;
+        let routes = handler::alertmanager::parse(&text).map_err(|why| whole(&path, why))?;
         self.files.push(path);
         Ok(routes.document.to_string())
     }
