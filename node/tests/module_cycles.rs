@@ -6,9 +6,11 @@
 
 use crate::repository::{none, read, skip_item};
 use std::collections::{BTreeMap, BTreeSet};
-use test_support::checkout::package_directory;
+use test_support::checkout::{package_directories, package_directory};
 
-const CRATES: &str = "alert-types aws cluster engine limits status effects member jobs listeners insight auth api console-routes api-types gofmt pipeline";
+/// The crates whose modules still form cycles. The test checks all others in `crates/`.
+const WITH_CYCLES: [&str; 9] =
+    ["alerting", "catalog", "config", "frozen", "lambda", "model", "offline", "template", "tick"];
 
 /// The segments of a path. The path of a module is relative to the crate root.
 type Segments = Vec<String>;
@@ -195,7 +197,21 @@ pub(crate) fn cycles_of(package: &str) -> Vec<String> {
 
 #[test]
 fn sibling_modules_form_no_cycle() {
-    none(&CRATES.split(' ').flat_map(cycles_of).collect::<Vec<_>>());
+    let mut found = Vec::new();
+    for directory in package_directories() {
+        if !directory.ancestors().nth(2).is_some_and(|parent| parent.ends_with("crates")) {
+            continue;
+        }
+
+        let package = directory.file_name().expect("a name").to_string_lossy();
+        let cycles = cycles_of(&package);
+        if WITH_CYCLES.contains(&&*package) {
+            assert!(!cycles.is_empty(), "{package} has no cycle: remove it from WITH_CYCLES");
+        } else {
+            found.extend(cycles);
+        }
+    }
+    none(&found);
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! The files from which the secrets of a routing tree were read. The tree has the secrets themselves too, so a member that lacks
 //! a file can still notify. Responses and exports do not show the files.
 
-use crate::secrets::{COMPANIONS, Placeholder, hidden_secrets, pointer};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -41,35 +40,6 @@ pub fn put(document: &mut Value, files: SecretFiles) {
     }
 }
 
-/// The files of the secrets that `given` hides, at their places in `given`. Without them, an edited export would return to
-/// secrets that were revoked long ago. A user name keeps its file with its password, unless it was edited.
-pub fn of_hidden_secrets(given: &Value, stored: &Value) -> SecretFiles {
-    let stored_files = of(stored);
-    let mut kept = SecretFiles::new();
-    for Placeholder { path, origin } in hidden_secrets(given, stored) {
-        let Some(origin) = origin else { continue };
-        let new = pointer(&path);
-        let old = pointer(&origin);
-        for (place, file) in &stored_files {
-            // The secrets of a header are a list, and each item has its own file.
-            let item = place.strip_prefix(&old).filter(|item| item.is_empty() || item.starts_with('/'));
-            kept.extend(item.map(|item| (format!("{new}{item}"), file.clone())));
-        }
-
-        for key in COMPANIONS {
-            let beside = |path: &[String]| format!("{}/{key}", pointer(&path[..path.len() - 1]));
-            let new = beside(&path);
-            let old = beside(&origin);
-            if let Some(file) = stored_files.get(&old)
-                && given.pointer(&new) == stored.pointer(&old)
-            {
-                kept.insert(new, file.clone());
-            }
-        }
-    }
-    kept
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -101,7 +71,7 @@ mod tests {
         export["receivers"].as_array_mut().unwrap().insert(0, json!({ "name": "new" }));
 
         let moved = of(&stored()).into_iter().map(|(place, file)| (place.replacen("/0/", "/1/", 1), file));
-        assert_eq!(of_hidden_secrets(&export, &stored()), moved.collect::<SecretFiles>());
+        assert_eq!(crate::secrets::files_of_hidden(&export, &stored()), moved.collect::<SecretFiles>());
     }
 
     #[test]
@@ -109,7 +79,8 @@ mod tests {
         for (key, expected) in [("username", &["/password", "/key"][..]), ("password", &["/key"])] {
             let mut export = hidden(&stored());
             export.pointer_mut(HTTP).unwrap()["basic_auth"][key] = json!("other");
-            let kept: Vec<String> = of_hidden_secrets(&export, &stored()).into_values().collect();
+            let kept: Vec<String> =
+                crate::secrets::files_of_hidden(&export, &stored()).into_values().collect();
             assert_eq!(kept, expected, "{key}");
         }
     }

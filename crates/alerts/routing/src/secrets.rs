@@ -1,5 +1,6 @@
 //! The secrets in a routing file: responses and exports hide them, and a file that hides one keeps the stored value.
 
+use crate::secret_files::SecretFiles;
 use crate::{Problem, secret_files};
 use serde_json::Value;
 
@@ -186,6 +187,35 @@ pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
         }
     }
     missing
+}
+
+/// The files of the secrets that `given` hides, at their places in `given`. Without them, an edited export would return to
+/// secrets that were revoked long ago. A user name keeps its file with its password, unless it was edited.
+pub fn files_of_hidden(given: &Value, stored: &Value) -> SecretFiles {
+    let stored_files = secret_files::of(stored);
+    let mut kept = SecretFiles::new();
+    for Placeholder { path, origin } in hidden_secrets(given, stored) {
+        let Some(origin) = origin else { continue };
+        let new = pointer(&path);
+        let old = pointer(&origin);
+        for (place, file) in &stored_files {
+            // The secrets of a header are a list, and each item has its own file.
+            let item = place.strip_prefix(&old).filter(|item| item.is_empty() || item.starts_with('/'));
+            kept.extend(item.map(|item| (format!("{new}{item}"), file.clone())));
+        }
+
+        for key in COMPANIONS {
+            let beside = |path: &[String]| format!("{}/{key}", pointer(&path[..path.len() - 1]));
+            let new = beside(&path);
+            let old = beside(&origin);
+            if let Some(file) = stored_files.get(&old)
+                && given.pointer(&new) == stored.pointer(&old)
+            {
+                kept.insert(new, file.clone());
+            }
+        }
+    }
+    kept
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 
 use crate::link_local::{self, host_of};
 use ipnet::IpNet;
+use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{RequestBuilder, Response, Url};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::OnceLock;
@@ -57,7 +57,7 @@ pub enum Refusal {
 
 impl Refusal {
     /// Stands for a refused address that a URL names, so that the resolver refuses the request.
-    fn host(self) -> &'static str {
+    pub(crate) fn host(self) -> &'static str {
         match self {
             Refusal::Blocked => "blocked.invalid",
             Refusal::LinkLocal => "link-local.invalid",
@@ -74,14 +74,6 @@ pub enum Target {
     Receiver,
 }
 
-/// What it means if a server processes a request twice.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Repetition {
-    Harmless,
-    /// Harmless only for GET and the other methods that change nothing.
-    ByMethod,
-}
-
 impl Target {
     /// Checks an HTTP server at `host`, which is or resolves to `address`.
     pub fn check(self, host: &str, address: IpAddr) -> Result<(), Refusal> {
@@ -96,49 +88,10 @@ impl Target {
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
         host.parse().map_or(Ok(()), |address| self.check(host, address))
     }
-
-    async fn send(self, request: RequestBuilder, repetition: Repetition) -> reqwest::Result<Response> {
-        let (client, request) = request.build_split();
-        let mut request = request?;
-        if let Err(refusal) = self.check_url(request.url()) {
-            // Cannot fail: the URL has a host already.
-            let _ = request.url_mut().set_host(Some(refusal.host()));
-        }
-
-        crate::reachability::report_http(request.url());
-        let response = if repetition == Repetition::Harmless || request.method().is_safe() {
-            crate::pool::execute_idempotent(&client, request).await?
-        } else {
-            client.execute(request).await?
-        };
-        crate::reachability::report_reached();
-        Ok(response)
-    }
 }
 
 fn check_receiver(host: &str, address: IpAddr) -> Result<(), Refusal> {
     if link_local::is_refused(host, address) { Err(Refusal::LinkLocal) } else { Ok(()) }
-}
-
-/// Sends a request, unless it would go to a blocked network. A GET is treated as by [`send_idempotent`].
-pub async fn send(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Configured.send(request, Repetition::ByMethod).await
-}
-
-/// Like [`send`], for a request that may arrive twice. It is repeated once if a reused connection breaks before the response.
-pub async fn send_idempotent(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Configured.send(request, Repetition::Harmless).await
-}
-
-/// Sends a request of a [client for receivers](crate::client_for_receivers), unless its address is blocked or link-local.
-pub async fn send_to_receiver(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Receiver.send(request, Repetition::ByMethod).await
-}
-
-/// Combines [`send_to_receiver`] and [`send_idempotent`]. Notifications do not use it: their retries record that they may have
-/// arrived.
-pub async fn send_idempotent_to_receiver(request: RequestBuilder) -> reqwest::Result<Response> {
-    Target::Receiver.send(request, Repetition::Harmless).await
 }
 
 /// Fails if a receiver's URL or `host:port` has a link-local address in place of a name. Names are not resolved.

@@ -11,14 +11,12 @@ pub mod oauth;
 mod pool;
 mod proxy;
 pub mod reachability;
+mod sending;
 mod text;
 mod tls;
 mod unsupported;
 
-pub use blocked::{
-    Refusal, block, check_link_local, resolve_receiver, send, send_idempotent, send_idempotent_to_receiver,
-    send_to_receiver,
-};
+pub use blocked::{Refusal, block, check_link_local, resolve_receiver};
 pub use connection::{Connection, Proxy};
 pub use fetched::{FetchedResponse, fetch};
 pub use files::{Secret, SettingError};
@@ -26,6 +24,7 @@ pub use identity::identity;
 pub use link_local::{allow_configured_hosts, allow_link_local, is_link_local};
 pub use pool::RenewingClient;
 pub use proxy::environment_proxy;
+pub use sending::{send, send_idempotent, send_idempotent_to_receiver, send_to_receiver};
 pub use text::{FORM, basic, chain, clip, error_message, form};
 pub use tls::{Tls, Versions, crypto_provider, install_crypto_provider};
 pub use unsupported::with_handshake_advice;

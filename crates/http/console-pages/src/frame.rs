@@ -191,3 +191,10 @@ pub fn failed(status: &str, text: &str) -> Html {
         p { a href="/console" { "Back to alerts" } }
     }
 }
+
+/// A notice for users with read-only access.
+pub(crate) fn permission(may_change: bool) -> Html {
+    html! {
+        @if !may_change { p.notice { "Your user has read-only access." } }
+    }
+}

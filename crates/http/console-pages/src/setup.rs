@@ -66,7 +66,7 @@ pub fn setup(setup: &Setup) -> Html {
     html! {
         p.path { a href="/console/start" { "New rule" } }
         h1 { "Rules for " (set) }
-        (crate::start::permission(setup.may_change))
+        (crate::frame::permission(setup.may_change))
         @if setup.is_installed && !setup.handlers.is_empty() && setup.refused.is_none() { (installed(setup)) } @else {
             p { (plural(rules.len(), "rule")) " will watch the database " b { (shown(database)) } ": " (rules.join(", ")) ". "
                 "You can change their thresholds afterwards." }

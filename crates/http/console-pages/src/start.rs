@@ -109,7 +109,7 @@ pub fn start(start: &Start) -> Html {
     let made = start.query.get("made");
     html! {
         h1 { "From data to an alert" }
-        (permission(start.may_change))
+        (crate::frame::permission(start.may_change))
         ol.steps {
             li { h2 { "Send data" } (send(start)) }
             li { h2 { "Choose a rule" } div { @for offer in &start.offers { (setup::offer(offer)) } } (rules(start)) }
@@ -127,13 +127,6 @@ pub fn start(start: &Start) -> Html {
                 }
             }
         }
-    }
-}
-
-/// A notice for users with read-only access.
-pub(crate) fn permission(may_change: bool) -> Html {
-    html! {
-        @if !may_change { p.notice { "Your user has read-only access." } }
     }
 }
 

@@ -2,9 +2,9 @@
 
 use crate::chart::figure;
 use crate::editor::{Problem, editor};
+use crate::frame::permission;
 use crate::graph::{Node, graph};
 use crate::rule::{self, Groups};
-use crate::start::permission;
 use crate::tasks::{State, Trend, state};
 use crate::text::{count, moment, short, shown};
 use crate::trial::{Choice, FORM, TrialResult, controls, tried};

@@ -4,7 +4,7 @@
 //! ahead requests the memory for many lines in parallel. The result is a hint: newlines inside quotes
 //! are not recognised, so a key found here must be compared in full.
 
-use crate::index::key_len;
+use crate::scan::key_len;
 
 /// Number of lines to look ahead.
 const LINES: usize = 16;

@@ -269,7 +269,7 @@ impl Row<'_> {
             return Some(value);
         }
 
-        let equals = crate::fast::name_end(bytes, at)?;
+        let equals = crate::fields::plain_name_end(bytes, at)?;
         self.current = self.shape.find_plain(&bytes[at..equals])?;
         self.shape.follow(self.previous, self.current);
         Some(equals + 1)

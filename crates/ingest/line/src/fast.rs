@@ -5,7 +5,7 @@
 //! the line to the strict reader, which alone decides what is an error.
 
 use crate::builder::{Builder, Row};
-use crate::fields::is_special;
+use crate::fields::plain_name_end;
 use crate::index::SeriesIndex;
 use crate::number;
 use crate::number::Number;
@@ -70,7 +70,7 @@ struct NullSink;
 impl Sink for NullSink {
     #[inline]
     fn name(&mut self, bytes: &[u8], at: usize) -> Option<usize> {
-        name_end(bytes, at).map(|equals| equals + 1)
+        plain_name_end(bytes, at).map(|equals| equals + 1)
     }
 
     #[inline]
@@ -87,26 +87,6 @@ impl Sink for NullSink {
     fn truth(&mut self, _: bool) -> Option<()> {
         Some(())
     }
-}
-
-/// Position of the equals sign after the plain name at `at`.
-#[inline]
-pub(crate) fn name_end(bytes: &[u8], at: usize) -> Option<usize> {
-    const SPECIAL: [bool; 256] = {
-        let mut table = [false; 256];
-        let mut byte = 0;
-        while byte < 256 {
-            table[byte] = is_special(byte as u8);
-            byte += 1;
-        }
-        table
-    };
-
-    let mut end = at;
-    while !SPECIAL[usize::from(*bytes.get(end)?)] {
-        end += 1;
-    }
-    (bytes[end] == b'=' && end > at).then_some(end)
 }
 
 /// Reads the first line of `line`, whose index entry and key length are known. Returns the length with the

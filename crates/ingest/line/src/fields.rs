@@ -118,3 +118,23 @@ fn value(text: &[u8]) -> Result<Scalar<'_>, Reason> {
     };
     parsed.ok_or(Reason::InvalidFieldFormat)
 }
+
+/// Position of the equals sign after the plain name at `at`.
+#[inline]
+pub(crate) fn plain_name_end(bytes: &[u8], at: usize) -> Option<usize> {
+    const SPECIAL: [bool; 256] = {
+        let mut table = [false; 256];
+        let mut byte = 0;
+        while byte < 256 {
+            table[byte] = is_special(byte as u8);
+            byte += 1;
+        }
+        table
+    };
+
+    let mut end = at;
+    while !SPECIAL[usize::from(*bytes.get(end)?)] {
+        end += 1;
+    }
+    (bytes[end] == b'=' && end > at).then_some(end)
+}

@@ -1,7 +1,7 @@
 //! Finds the series that a raw key names. Tries the key that followed last time before it hashes.
 
 use crate::ahead::Ahead;
-use crate::scan::is_plain_key;
+use crate::scan::{is_plain_key, key_len};
 use crate::slot::Slot;
 use crate::text::same;
 use foldhash::fast::RandomState;
@@ -266,19 +266,6 @@ impl SeriesIndex {
             at = (at + 1) & mask;
         }
         self.table[at] = cell;
-    }
-}
-
-/// The length of the key that `rest` begins with, unless a newline comes first.
-pub(crate) fn key_len(rest: &[u8]) -> Option<usize> {
-    let mut from = 0;
-    loop {
-        let at = from + memchr::memchr2(b' ', b'\n', rest.get(from..)?)?;
-        match rest[at] {
-            b' ' if at > 0 && rest[at - 1] == b'\\' => from = at + 1,
-            b' ' => return Some(at),
-            _ => return None,
-        }
     }
 }
 

@@ -90,6 +90,19 @@ pub(crate) fn skip_space(bytes: &[u8], mut at: usize) -> usize {
     at
 }
 
+/// The length of the key that `rest` begins with, unless a newline comes first.
+pub(crate) fn key_len(rest: &[u8]) -> Option<usize> {
+    let mut from = 0;
+    loop {
+        let at = from + memchr::memchr2(b' ', b'\n', rest.get(from..)?)?;
+        match rest[at] {
+            b' ' if at > 0 && rest[at - 1] == b'\\' => from = at + 1,
+            b' ' => return Some(at),
+            _ => return None,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -19,7 +19,7 @@ mod static_targets;
 mod triton;
 mod zookeeper;
 
-pub use metadata::Wanted;
+pub use metadata::{KUBERNETES_TAGS, Wanted};
 
 use config::Config;
 use futures::future::BoxFuture;

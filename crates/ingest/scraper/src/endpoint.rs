@@ -1,20 +1,12 @@
 //! Derives from a discovered target what is scraped and how its points are tagged, in the same steps as Prometheus.
 
-use crate::discovery::Target;
+use crate::discovery::{KUBERNETES_TAGS, Target};
 use crate::relabel::{Labels, Rules};
 use config::tables::Scraper;
 use config::{format_duration, parse_duration};
 use reqwest::Url;
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// The tags that `kubernetes-tags` adds, and the labels that they come from.
-pub const KUBERNETES_TAGS: [(&str, &str); 4] = [
-    ("namespace", "__meta_kubernetes_namespace"),
-    ("pod", "__meta_kubernetes_pod_name"),
-    ("service", "__meta_kubernetes_service_name"),
-    ("node", "__meta_kubernetes_node_name"),
-];
 
 /// A target after relabelling.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,9 +2,9 @@
 //!
 //! An identity has the labels of an alert, without those whose templates can change while its series stays the same.
 
-use crate::results::{Sample, alert_labels, overridden, recorded_labels};
+use crate::results::{alert_labels, overridden, recorded_labels};
 use crate::templates::{self, Context, Expander};
-use crate::{Group, Rule};
+use crate::{Group, Rule, Sample};
 use model::TagSet;
 
 /// A template with one of these words may depend on more than the labels of its series.

@@ -7,12 +7,14 @@ mod file_check;
 mod group;
 pub mod identity;
 pub mod results;
+mod sample;
 mod task;
 pub mod templates;
 
 pub use alert_id::alert_id;
 pub use file_check::FileSize;
 pub use group::{Group, PartialResponse, Rule, RuleFile, RuleKey};
+pub use sample::Sample;
 pub use task::{GroupTask, Rules};
 
 /// The topic of the rules' alerts. They enter the routing tree without a handler.

@@ -1,7 +1,7 @@
 //! What a rule makes of the result of its expression: series to record, or alerts.
 
 use crate::templates::{Context, Expander};
-use crate::{Group, Rule};
+use crate::{Group, Rule, Sample};
 use model::TagSet;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,15 +19,6 @@ pub const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 
 /// The limit on the labels and annotations of one rule's alerts.
 const BYTES_MAX: usize = 16 << 20;
-
-/// One series of an instant query.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Sample {
-    pub labels: TagSet,
-    /// 0 for a native histogram.
-    pub value: f64,
-    pub is_histogram: bool,
-}
 
 /// A series for which the expression of an alerting rule holds.
 #[derive(Clone, Debug, PartialEq)]

@@ -10,7 +10,7 @@ pub mod title;
 pub use functions::{Tab, WRONG_ARGUMENTS, call_shared, link, text};
 pub use patterns::{Pattern, Patterns};
 
-use crate::results::Sample;
+use crate::Sample;
 use model::{TagSet, Time};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

@@ -54,7 +54,7 @@ impl Engine {
         } else {
             SecretFiles::new()
         };
-        files.extend(secret_files::of_hidden_secrets(&given, stored));
+        files.extend(secrets::files_of_hidden(&given, stored));
         let reread = files.values().cloned().collect();
         secret_files::put(&mut document, files);
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::format::{NEWEST, OLDEST};
+use crate::versions::{NEWEST, OLDEST};
 
 pub type Result<T> = std::result::Result<T, Error>;
 

@@ -5,20 +5,11 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Result};
 use crate::files;
+pub use crate::versions::{INITIAL, NEWEST, OLDEST};
 
 pub(crate) const FILE: &str = "FORMAT";
 
 const PREFIX: &str = "farad ";
-
-/// The oldest format that this build opens, by migrating it.
-pub const OLDEST: u32 = 1;
-
-/// The format of a new data directory, and the oldest that needs no migration. The format rises with the cluster
-/// version from here, so that a new member of a partly upgraded cluster can be rolled back too.
-pub const INITIAL: u32 = 2;
-
-/// The newest format that this build opens.
-pub const NEWEST: u32 = 6;
 
 /// The `FORMAT` file of one data directory. Only the holder of the directory's lock may raise it.
 #[derive(Clone, Debug)]

@@ -15,6 +15,7 @@ pub mod format;
 pub mod log;
 pub mod marks;
 pub mod state;
+mod versions;
 
 pub use data_dir::DataDir;
 pub use error::{Error, Result};

@@ -10,8 +10,8 @@ use engine::{Engine, GetRuleGroups};
 use model::{TagSet, Time};
 use pipeline::rule_state::evaluation::Fault;
 use pipeline::rule_state::status::{AlertState, RuleStatus};
-use prometheus_rules::results::{Sample, selector};
-use prometheus_rules::{Rule, Rules};
+use prometheus_rules::results::selector;
+use prometheus_rules::{Rule, Rules, Sample};
 use promql::Comparison;
 
 /// The rules that one explanation has. Each needs a few queries.

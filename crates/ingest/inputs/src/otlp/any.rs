@@ -74,7 +74,7 @@ fn plain(field: (u64, Wire<'_>), depth: usize) -> Result<Value, Error> {
             let mut values = Map::new();
             for field in Message(list) {
                 if let (1, Wire::Bytes(pair)) = field? {
-                    let (key, value) = super::protobuf::pair(pair)?;
+                    let (key, value) = key_and_value(pair)?;
                     values.insert(key.into_owned(), nested(value)?);
                 }
             }
@@ -113,4 +113,17 @@ pub fn from_json(value: Value) -> Value {
         }
         (_, value) => value,
     }
+}
+
+/// The key of a `KeyValue`, and its value as a message.
+pub fn key_and_value(message: &[u8]) -> Result<(Cow<'_, str>, &[u8]), Error> {
+    let mut pair: (_, &[u8]) = (Cow::default(), &[]);
+    for field in Message(message) {
+        match field? {
+            (1, Wire::Bytes(key)) => pair.0 = text(key),
+            (2, Wire::Bytes(value)) => pair.1 = value,
+            _ => {}
+        }
+    }
+    Ok(pair)
 }

@@ -57,21 +57,8 @@ fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader<'_
     Ok(tags)
 }
 
-/// The key of a `KeyValue`, and its value as a message.
-pub fn pair(message: &[u8]) -> Result<(Cow<'_, str>, &[u8]), Error> {
-    let mut pair: (_, &[u8]) = (Cow::default(), &[]);
-    for field in Message(message) {
-        match field? {
-            (1, Wire::Bytes(key)) => pair.0 = text(key),
-            (2, Wire::Bytes(value)) => pair.1 = value,
-            _ => {}
-        }
-    }
-    Ok(pair)
-}
-
 fn add_attribute<'a>(message: &'a [u8], tags: &mut Tags<'a>) -> Result<(), Error> {
-    let (key, value) = pair(message)?;
+    let (key, value) = any::key_and_value(message)?;
     tags.push(key, any::from_protobuf(value)?)
 }
 

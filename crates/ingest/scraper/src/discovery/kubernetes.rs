@@ -10,11 +10,11 @@ use config::tables::Kubernetes;
 use files::SettingError;
 use http_client::Tls;
 use reqwest::{Client, StatusCode, Url};
-use resources::{Item, Page};
+use resources::{Item, Page, Role};
 use scaler::kubernetes::{SERVICE_ACCOUNT, in_cluster_url};
 use std::sync::Arc;
 use std::time::Duration;
-use targets::{Collector, Role};
+use targets::Collector;
 
 /// Kapacitor watches for changes; polling is enough.
 const INTERVAL: Duration = Duration::from_secs(30);

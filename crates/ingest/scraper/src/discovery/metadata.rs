@@ -1,7 +1,6 @@
 //! The `__meta_` labels of discovered targets. A target keeps only those that its scraper reads.
 
 use super::Target;
-use crate::endpoint::KUBERNETES_TAGS;
 use crate::relabel::{Labels, Rules};
 use std::sync::Arc;
 
@@ -98,6 +97,14 @@ impl Wanted {
         Wanted { rules: Arc::new(Rules::parse("rules", rules).expect("valid rules")), kubernetes_tags: false }
     }
 }
+
+/// The tags that `kubernetes-tags` adds, and the labels that they come from.
+pub const KUBERNETES_TAGS: [(&str, &str); 4] = [
+    ("namespace", "__meta_kubernetes_namespace"),
+    ("pod", "__meta_kubernetes_pod_name"),
+    ("service", "__meta_kubernetes_service_name"),
+    ("node", "__meta_kubernetes_node_name"),
+];
 
 #[cfg(test)]
 mod tests {

@@ -2,36 +2,21 @@
 
 use super::coverage::{Excuse, Fault, Path};
 
-const GUARANTEES: &str = "operate/guarantees.md";
-const AVAILABILITY: &str = "operate/high-availability.md";
-
 impl Excuse {
-    /// A page of the manual, and words from it.
+    /// The page of the manual, and the anchor of the section, that state the limit.
     fn limit(self) -> (&'static str, &'static str) {
         match self {
-            Excuse::ShiftedByMissingPoints => {
-                (AVAILABILITY, "A member lacks the latest points when it becomes isolated")
+            Excuse::ShiftedByMissingPoints | Excuse::OvertakenInRejoin | Excuse::OutOfOrder => {
+                ("operate/high-availability.md", "known-limits")
             }
-            Excuse::PreviousLevelAfterRejoin => {
-                (GUARANTEES, "`previousLevel` is a level that the receiver may have")
+            Excuse::MissingBeforeProvisional | Excuse::ShiftedByLatePoints | Excuse::SumOfShare => {
+                ("operate/high-availability.md", "notifications-after-a-rejoin")
             }
-            Excuse::RepeatWithoutData => (GUARANTEES, "A correction can lack the event's data"),
-            Excuse::MissingBeforeProvisional => {
-                (AVAILABILITY, "that the member has sent or superseded are discarded")
+            Excuse::PreviousLevelAfterRejoin | Excuse::RepeatWithoutData | Excuse::RepeatAfterRename => {
+                ("operate/guarantees.md", "what-can-be-duplicated")
             }
-            Excuse::OvertakenInRejoin => {
-                (AVAILABILITY, "A member rejoins with an event that it has not delivered")
-            }
-            Excuse::OutOfOrder => (AVAILABILITY, "copy can follow a later level from the majority"),
-            Excuse::ShiftedByLatePoints => (AVAILABILITY, "the backfilled ones are [late]"),
-            Excuse::SumOfShare => (AVAILABILITY, "skip the windows that its backfill closes"),
-            Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
-            Excuse::RepeatAfterRename => {
-                (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
-            }
-            Excuse::HeldAfterWrongClock => {
-                (GUARANTEES, "A member that starts with its clock that far behind")
-            }
+            Excuse::HeldBeforeRecorded => ("operate/guarantees.md", "known-limits"),
+            Excuse::HeldAfterWrongClock => ("operate/guarantees.md", "alerts-after-downtime"),
         }
     }
 
@@ -72,10 +57,13 @@ pub fn unfounded() -> Vec<String> {
 
 #[test]
 fn each_excuse_cites_the_manual() {
-    for (page, words) in Excuse::ALL.iter().map(|excuse| excuse.limit()) {
+    for (page, anchor) in Excuse::ALL.iter().map(|excuse| excuse.limit()) {
         let text =
             std::fs::read_to_string(format!("{}/../../../docs/manual/{page}", env!("CARGO_MANIFEST_DIR")))
                 .unwrap();
-        assert!(text.replace('\n', " ").contains(words), "{page} lacks {words:?}");
+        let headings = text.lines().filter(|line| line.starts_with('#'));
+        let mut anchors =
+            headings.map(|line| line.trim_start_matches(['#', ' ']).to_lowercase().replace(' ', "-"));
+        assert!(anchors.any(|found| found == anchor), "{page} lacks #{anchor}");
     }
 }

@@ -4,9 +4,9 @@ use super::compute;
 use super::context::Context;
 use model::TagSet;
 use pipeline::rule_state::evaluation::{Culprit, Fault, ResultAlert};
-use prometheus_rules::Rule;
-use prometheus_rules::results::{self, ALERTS_MAX, Instance, Sample};
+use prometheus_rules::results::{ALERTS_MAX, Instance};
 use prometheus_rules::templates::{Tab, is_plain, link};
+use prometheus_rules::{Rule, Sample, results};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 

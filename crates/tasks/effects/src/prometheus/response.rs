@@ -2,7 +2,7 @@
 
 use model::{TagSet, Time};
 use pipeline::rule_state::evaluation::Fault;
-use prometheus_rules::results::Sample;
+use prometheus_rules::Sample;
 use reqwest::StatusCode;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -1,7 +1,6 @@
 //! The `__meta_kubernetes_` labels of Kubernetes objects, with the names that Prometheus gives them.
 
-use super::resources::{Container, Item, Metadata, Port, Reference};
-use super::targets::Role;
+use super::resources::{Container, Item, Metadata, Port, Reference, Role};
 use crate::discovery::metadata::{Meta, Supplied};
 use crate::relabel::Labels;
 use serde_json::value::RawValue;

@@ -164,3 +164,12 @@ pub struct Reference {
     pub name: String,
     pub namespace: String,
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Node,
+    Pod,
+    Service,
+    Endpoints,
+    EndpointSlice,
+}

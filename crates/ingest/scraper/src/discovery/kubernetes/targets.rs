@@ -1,7 +1,7 @@
 //! Turns Kubernetes objects into targets.
 
 use super::labels::{PREFIX, parse};
-use super::resources::{Container, Item, Metadata, Port, Reference};
+use super::resources::{Container, Item, Metadata, Port, Reference, Role};
 use crate::discovery::metadata::Meta;
 use crate::discovery::{Target, Wanted, add, address};
 use crate::relabel::Labels;
@@ -14,15 +14,6 @@ const LABEL_BYTES: usize = 80;
 
 /// Set on Endpoints that list only the first 1,000 addresses of their service.
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    Node,
-    Pod,
-    Service,
-    Endpoints,
-    EndpointSlice,
-}
 
 /// Collects the targets of one refresh.
 pub struct Collector<'w> {
