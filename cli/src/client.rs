@@ -36,7 +36,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Enabling a task waits for its start.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Follows the error of a server that asks for a password when none was given.
 const NO_USER: &str = "; give a user, as -url http://USER:PASSWORD@HOST:9092 or in KAPACITOR_URL; \

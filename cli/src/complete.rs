@@ -53,6 +53,6 @@ impl Line {
 /// The flag whose value comes next.
 pub fn awaited<'a>(flags: &'a [Flag], args: &[String]) -> Option<&'a Flag> {
     let name = args.last()?.strip_prefix('-')?;
-    let name = name.strip_prefix('-').unwrap_or(name);
+    let name = name.trim_prefix('-');
     flags.iter().find(|flag| flag.name == name && flag.kind != Kind::Switch)
 }

@@ -57,7 +57,7 @@ const COMMANDS: &[Command] = &[
 
 /// The default of `-timeout`. It must exceed the two minutes after which a server gives up removing
 /// a member.
-const TIMEOUT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_mins(3);
 
 const JSON: Flag = Flag { name: "json", kind: Kind::Switch, doc: "Print JSON instead of text." };
 

@@ -136,7 +136,7 @@ fn tests_run_again() {
         printed.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)).unwrap_or_default();
     });
     let wait_for = |expected: &str| {
-        while lines.recv_timeout(Duration::from_secs(60)).expect(expected) != expected {}
+        while lines.recv_timeout(Duration::from_mins(1)).expect(expected) != expected {}
     };
     wait_for("0 passed, 1 failed");
     write("cpu.tick", &script.replace("LIMIT", "70"));

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// Longest wait until members are a whole cluster.
-const FORMATION_TIMEOUT: Duration = Duration::from_secs(60);
+const FORMATION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Process ids with the numbers of their members.
 pub type Processes = Arc<Mutex<Vec<(u32, usize)>>>;

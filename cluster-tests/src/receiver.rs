@@ -16,7 +16,7 @@ const BODY_BYTES_MAX: u64 = 16 << 20;
 const HEAD_BYTES_MAX: u64 = 64 << 10;
 
 /// Longest silence of a connection.
-const IDLE: Duration = Duration::from_secs(300);
+const IDLE: Duration = Duration::from_mins(5);
 
 /// An event that was posted.
 #[derive(Clone, Debug)]

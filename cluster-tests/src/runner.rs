@@ -215,7 +215,7 @@ fn show(directory: &Path, kept: &Path) -> Outcome {
 
     logs.sort();
     for log in logs {
-        let name = log.strip_prefix(directory).unwrap_or(&log).display().to_string().replace('/', "-");
+        let name = log.trim_prefix(directory).display().to_string().replace('/', "-");
         std::fs::copy(&log, kept.join(&name)).trying("keep a log")?;
         print_line(&format!("--- the end of {name}\n{}", tail(&log, TAIL)));
     }
@@ -233,7 +233,7 @@ impl Scenario {
 
 /// Only detects a hang of the scenario itself. Each step has its own limit, and a busy machine takes minutes for all of them.
 fn usual() -> Duration {
-    Duration::from_secs(600)
+    Duration::from_mins(10)
 }
 
 fn find<'s>(scenarios: &'s [Scenario], name: &str) -> Outcome<&'s Scenario> {

@@ -27,7 +27,7 @@ const LARGE_RESPONSE_BYTES_MAX: usize = 8 << 20;
 const CONTAINERS_MAX: usize = 10_000;
 
 /// Timeout for all containers together. Those that are not read by then count as failed.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 pub struct Collector {
     source: Arc<Source>,

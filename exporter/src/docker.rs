@@ -50,7 +50,7 @@ impl Docker {
                 version_prefix: Mutex::default(),
             }),
             DockerAddress::Http { url, certificates } => Ok(Docker {
-                client: http_client::client(&certificates.as_deref().map(tls).unwrap_or_default(), None)?,
+                client: http_client::client(&certificates.as_deref().map_or_default(tls), None)?,
                 url: url.clone(),
                 address: url.clone(),
                 version_prefix: Mutex::default(),
@@ -94,7 +94,7 @@ impl Docker {
         let pong = self.send("/_ping").await?;
         let version = pong.headers().get("api-version").and_then(|version| version.to_str().ok());
         let version = version.filter(|version| version.split('.').all(is_id));
-        let prefix = version.map(|version| format!("/v{version}")).unwrap_or_default();
+        let prefix = version.map_or_default(|version| format!("/v{version}"));
         *self.version_prefix() = Some(prefix.clone());
         Ok(prefix)
     }

@@ -32,7 +32,7 @@ const BACKLOG: i32 = 1024;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for a request and its response.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Wait after the operating system refused a connection.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);

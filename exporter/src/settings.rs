@@ -212,8 +212,8 @@ mod tests {
     #[test]
     fn defaults_are_those_of_the_document() {
         let settings = read(&[("REFRESH_INTERVAL", "")]).expect("defaults");
-        assert_eq!(settings.refresh_interval, Duration::from_secs(60));
-        assert_eq!(settings.container_refresh_interval, Duration::from_secs(120));
+        assert_eq!(settings.refresh_interval, Duration::from_mins(1));
+        assert_eq!(settings.container_refresh_interval, Duration::from_mins(2));
         assert_eq!(settings.docker, DockerAddress::Socket("/var/run/docker.sock".into()));
         assert_eq!(settings.pseudo_files, None);
         assert_eq!(settings.listen_address, ":8081");

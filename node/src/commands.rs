@@ -151,7 +151,7 @@ fn usage(command: &Command) -> String {
         return format!("usage: {name}\n\n\t{name}: {}\n", command.summary);
     }
 
-    let argument = command.argument.map(|argument| format!(" {argument}")).unwrap_or_default();
+    let argument = command.argument.map_or_default(|argument| format!(" {argument}"));
     format!(
         "usage: {name} [flags]{argument}\n\n{name}: {}\n\n{}",
         command.summary,

@@ -387,8 +387,7 @@ fn stores(config: &Config) -> Result<prometheus::Stores, SettingError> {
 fn influx(config: &Config) -> Result<engine::InfluxClusters, SettingError> {
     let enabled = || config.influxdb.iter().filter(|section| section.enabled);
     let default = enabled().find(|section| section.default).or(enabled().next());
-    let mut clusters =
-        engine::InfluxClusters::new(default.map(|section| section.name.clone()).unwrap_or_default());
+    let mut clusters = engine::InfluxClusters::new(default.map_or_default(|section| section.name.clone()));
 
     for section in enabled() {
         let credentials = match (section.token.as_str(), section.username.as_str()) {

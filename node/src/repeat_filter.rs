@@ -51,7 +51,7 @@ mod tests {
         let start = Instant::now();
         let all = |now| (0..LINES_MAX * 2).filter(|n| filter.due(&n.to_string(), now).is_some()).count();
         assert_eq!((all(start), all(start)), (LINES_MAX * 2, LINES_MAX));
-        assert_eq!(all(start + Duration::from_secs(3600)), LINES_MAX * 2);
+        assert_eq!(all(start + Duration::from_hours(1)), LINES_MAX * 2);
         assert_eq!(filter.0.lock().unwrap().len(), LINES_MAX);
     }
 }

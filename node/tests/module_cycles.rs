@@ -70,7 +70,7 @@ fn tokens(text: &str) -> Vec<String> {
     let mut rest = code.trim_start();
     while let Some(first) = rest.chars().next() {
         let len = skipped_len(rest).unwrap_or_else(|| {
-            rest = rest.strip_prefix("r#").unwrap_or(rest);
+            rest = rest.trim_prefix("r#");
             let word = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
             let len = if rest.starts_with("::") { 2 } else { word.max(first.len_utf8()) };
             tokens.push(rest[..len].to_owned());

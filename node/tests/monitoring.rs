@@ -21,10 +21,7 @@ fn promtool(arguments: &[&str], input: &str) -> Option<(bool, String)> {
     command.args(arguments).current_dir(source::path("deploy/monitoring")).stdin(stdin);
 
     let output = command.output().expect("promtool runs");
-    Some((
-        output.status.success(),
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
-    ))
+    Some((output.status.success(), String::from_utf8_lossy_owned([output.stdout, output.stderr].concat())))
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::moving::kapacitorctl;
 use crate::support::{Server, Site, lines, until};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use test_support::http::{self, Request, Response};
 
@@ -345,10 +346,8 @@ fn an_update_that_the_load_directory_would_undo_has_a_warning() {
 
     let (_, out) = kapacitorctl(&site, &["import", "-update", database.to_str().expect("a text")]);
     let warned: Vec<&str> = out.lines().filter(|line| line.contains("in the load directory too")).collect();
-    assert!(
-        matches!(warned[..], [line] if line.contains("updated") && line.contains("tasks/plain.tick")),
-        "{out}"
-    );
+    assert_matches!(warned[..], [line] if line.contains("updated") && line.contains("tasks/plain.tick"),
+        "{out}");
 }
 
 #[test]

@@ -32,7 +32,7 @@ pub(super) fn candidates(list: &str) -> Result<Vec<Url>, ClientError> {
             let _ = url.set_password(first.password());
         }
         let path = url.path().trim_end_matches('/');
-        let prefix = path.strip_suffix(BASE).unwrap_or(path).to_owned();
+        let prefix = path.trim_suffix(BASE).to_owned();
         url.set_path(&prefix);
         found.push(url);
     }

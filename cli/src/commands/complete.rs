@@ -38,7 +38,7 @@ pub(super) fn complete(
     }
 
     let described = flag.map_or_else(|| command.argument(), |flag| flag.doc);
-    let words = flags::parse_anywhere(command.flags, args).map(|given| given.rest).unwrap_or_default();
+    let words = flags::parse_anywhere(command.flags, args).map_or_default(|given| given.rest);
     let subcommands = command.subcommands();
     if flag.is_none() && words.is_empty() && !subcommands.is_empty() {
         return line.offer(out, subcommands.into_iter().map(str::to_owned));

@@ -108,11 +108,7 @@ fn read(paths: &[&str], given: &ParsedFlags) -> Result<Vec<File>, Failure> {
             )));
         }
 
-        let text = if comments.is_empty() {
-            text
-        } else {
-            format!("{}\n{comments}", text.strip_suffix('\n').unwrap_or(&text))
-        };
+        let text = if comments.is_empty() { text } else { format!("{}\n{comments}", text.trim_suffix('\n')) };
         let file = File {
             path: (*path).to_owned(),
             kind: load_dir::Kind::Rules,

@@ -72,7 +72,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
     let at =
         given.all("at").last().map(|text| past_time(text, &Timestamp::now().to_zoned_datetime(zone.clone())));
-    let at = at.transpose().map_err(Failure::Arguments)?.map(|at| at.to_string()).unwrap_or_default();
+    let at = at.transpose().map_err(Failure::Arguments)?.map_or_default(|at| at.to_string());
     let mut query = Vec::from_iter(task.map(|task| ("task", task)));
     query.push(("at", &at));
     query.extend(matchers.iter().map(|matcher| ("match", matcher.as_str())));

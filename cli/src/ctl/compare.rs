@@ -58,7 +58,7 @@ pub(super) const COMPARE: Command = Command {
 };
 
 /// Long enough for a restart of either server.
-const OUTAGE_MAX: Duration = Duration::from_secs(300);
+const OUTAGE_MAX: Duration = Duration::from_mins(5);
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 

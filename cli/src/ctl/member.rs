@@ -254,6 +254,6 @@ fn remove(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
         return session.print(&json!({"removed": id}));
     }
 
-    let name = known.map(|member| format!(" ({})", shown(member))).unwrap_or_default();
+    let name = known.map_or_default(|member| format!(" ({})", shown(member)));
     Ok(writeln!(session.out, "Removed member {id}{name}")?)
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 const SCRIPT: &str = "deploy/docker/engine.sh";
 
 /// Making the base image loads and unpacks a small Debian.
-const LIMIT: Duration = Duration::from_secs(240);
+const LIMIT: Duration = Duration::from_mins(4);
 
 /// Most time for a command that a test types. Servers run in some of them.
-const TYPED_LIMIT: Duration = Duration::from_secs(120);
+const TYPED_LIMIT: Duration = Duration::from_mins(2);
 
 /// The state that an engine changes outside of its containers: bridges, and rules for packets.
 pub fn network() -> Outcome<String> {

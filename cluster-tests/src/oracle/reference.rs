@@ -93,7 +93,7 @@ fn delivered(member: &Member) -> Outcome {
     let waiting = || member.metric("farad_queue_bytes{what=\"deliveries\"}").map(|bytes| bytes as u64);
     let mut bytes = waiting().map_err(Failure::Broken)?;
     while bytes > 0 {
-        bytes = wait::until("the reference to deliver the next event", Duration::from_secs(60), || {
+        bytes = wait::until("the reference to deliver the next event", Duration::from_mins(1), || {
             let now = waiting()?;
             // More events may come at first.
             if now != bytes { Ok(now) } else { Err(format!("{now} bytes of events wait")) }
@@ -111,7 +111,7 @@ fn counted(cluster: &mut Cluster, bodies: u64) -> Outcome<Totals> {
 
     expected.0.insert(("total".to_owned(), String::new()), bodies * points::HOSTS);
     let member = cluster.member(0)?;
-    let totals = wait::until("the reference to count its points", Duration::from_secs(60), || {
+    let totals = wait::until("the reference to count its points", Duration::from_mins(1), || {
         let totals = Totals::fetch(member)?;
         totals.reach(&expected).map(|()| totals)
     })?;

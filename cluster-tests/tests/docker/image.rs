@@ -23,7 +23,7 @@ const RUNTIME_WITH_LIBRARIES: &str = "farad-runtime:test-libraries";
 /// The packages of these binaries.
 const PACKAGES: [&str; 3] = ["farad-node", "farad-cli", "farad-demo"];
 
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_mins(2);
 
 /// Dropping it removes the image.
 pub struct Image<'a> {

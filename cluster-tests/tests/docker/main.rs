@@ -19,14 +19,14 @@ use std::time::{Duration, Instant};
 const MEMBERS: [&str; 3] = ["kapacitor-1", "kapacitor-2", "kapacitor-3"];
 
 /// Most time for the timeline.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 
 /// Three members start, find each other, take a task and points. The feeder keeps the processors busy
 /// once a minute, a window is five seconds, and a failover takes a few.
 const ALERT: Duration = Duration::from_secs(100);
 
 /// A member that starts reads its data and joins; the loss of one is noticed.
-const JOINED: Duration = Duration::from_secs(60);
+const JOINED: Duration = Duration::from_mins(1);
 
 #[test]
 fn a_cluster_in_containers_outlives_a_member() {

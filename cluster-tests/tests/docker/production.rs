@@ -22,7 +22,7 @@ const RULE: &str = "dbrp \"d\".\"r\"\nstream|from().measurement('m').groupBy('ho
 
 const HOSTS: u64 = 6;
 
-const LIMIT: Duration = Duration::from_secs(600);
+const LIMIT: Duration = Duration::from_mins(10);
 const RECOVERY: Duration = Duration::from_secs(90);
 const WRITE: WriteLimits = WriteLimits { wanted: Duration::from_secs(10), response: Duration::from_secs(10) };
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const IN_TIME: Duration = Duration::from_secs(15);
 
 /// Longest wait for members to rejoin and backfill.
-const BACK: Duration = Duration::from_secs(60);
+const BACK: Duration = Duration::from_mins(1);
 
 fn start(stage: &Stage, members: usize) -> Outcome<Run> {
     Run::with(stage, Cluster::prepare(Plan { continues_without_quorum: true, ..stage.plan(members) }))

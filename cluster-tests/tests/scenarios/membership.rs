@@ -7,7 +7,7 @@ use cluster_tests::{Failure, Outcome, http, wait};
 use std::time::Duration;
 
 /// Longest wait until a change of members has come through.
-const CHANGE: Duration = Duration::from_secs(60);
+const CHANGE: Duration = Duration::from_mins(1);
 
 /// A member loses its disk and comes back as a new one.
 pub fn wipe(stage: &Stage) -> Outcome {
@@ -147,7 +147,7 @@ fn learners(cluster: &Cluster) -> Result<usize, String> {
 /// Asks another member to remove one, and waits until it leads and keeps nothing.
 fn remove(cluster: &mut Cluster, who: usize) -> Outcome {
     let name = cluster.member(who)?.name();
-    let id = cluster.roles()?.member(&name).map(|member| member.id.clone()).unwrap_or_default();
+    let id = cluster.roles()?.member(&name).map_or_default(|member| member.id.clone());
     let via = cluster.running().into_iter().find(|index| *index != who).unwrap_or(who);
     let path = format!("/kapacitor/v1/cluster/members/{id}");
     let response =

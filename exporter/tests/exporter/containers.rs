@@ -16,7 +16,7 @@ const RUNTIME: &str = "farad-docker-stats-runtime:test";
 const HUNGRY: &str = "farad-test-hungry";
 
 /// Building the image and starting a container are slow on a busy machine.
-const DOCKER: Duration = Duration::from_secs(120);
+const DOCKER: Duration = Duration::from_mins(2);
 
 #[test]
 fn docker_stats_exporter() {

@@ -44,7 +44,7 @@ fn check_labels<'a>(key: &'a str, line: &str) -> &'a str {
             ends
         });
         rest = &text[end.expect(line) + 1..];
-        rest = rest.strip_prefix(',').unwrap_or(rest);
+        rest = rest.trim_prefix(',');
     }
     name
 }

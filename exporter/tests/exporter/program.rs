@@ -106,5 +106,5 @@ impl Drop for Exporter {
 pub fn ends(arguments: &[&str], variables: &[(&str, &str)]) -> (bool, String) {
     let output = Command::new(PROGRAM).args(arguments).env_clear().envs(variables.iter().copied()).output();
     let output = output.expect("the exporter starts");
-    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    (output.status.success(), String::from_utf8_lossy_owned([output.stdout, output.stderr].concat()))
 }

@@ -6,16 +6,23 @@
 use super::check;
 use crate::surface::source::{captures, code};
 
-/// The value of the expression at the start of `code`: integers with `*` or `<<`, perhaps in `Duration::from_secs`.
+/// The value of the expression at the start of `code`: integers with `*` or `<<`, perhaps as a `Duration`, in seconds.
 fn evaluate(code: &str) -> Option<u64> {
     let number = r"([\d_]+)";
-    let pattern = format!(r"^\s*(?:Duration::from_secs\()?{number}(?: (\*|<<) {number})?(?:[;,)]| [/}}]|$)");
-    let [left, operator, right] = captures(&pattern, code).pop()?;
+    let pattern = format!(
+        r"^\s*(?:Duration::from_(secs|mins|hours)\()?{number}(?: (\*|<<) {number})?(?:[;,)]| [/}}]|$)"
+    );
+    let [unit, left, operator, right] = captures(&pattern, code).pop()?;
     let parse = |digits: &str| digits.replace('_', "").parse::<u64>().ok();
-    match operator.as_str() {
-        "*" => Some(parse(&left)? * parse(&right)?),
-        "<<" => Some(parse(&left)? << parse(&right)?),
-        _ => parse(&left),
+    let value = match operator.as_str() {
+        "*" => parse(&left)? * parse(&right)?,
+        "<<" => parse(&left)? << parse(&right)?,
+        _ => parse(&left)?,
+    };
+    match unit.as_str() {
+        "hours" => Some(value * 3600),
+        "mins" => Some(value * 60),
+        _ => Some(value),
     }
 }
 
@@ -59,7 +66,7 @@ fn only_whole_expressions_are_evaluated() {
     for (code, value) in [
         (" 16 << 20;", Some(16 << 20)),
         (" 10_000;", Some(10_000)),
-        ("Duration::from_secs(24 * 3600),", Some(86_400)),
+        ("Duration::from_hours(24),", Some(86_400)),
         ("8 / TARGET_BYTES)", Some(8)),
         (" 5 * 24 * 3600;", None),
         (" 4 * STREAMS_MAX;", None),

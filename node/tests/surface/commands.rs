@@ -57,7 +57,7 @@ pub fn program(name: &str) -> Command {
 /// Standard output and standard error of a command that must succeed.
 fn output(command: &mut Command) -> String {
     let output = command.output().expect("the program starts");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let text = String::from_utf8_lossy_owned([output.stdout, output.stderr].concat());
     assert!(output.status.success(), "{command:?} failed: {text}");
     text
 }

@@ -163,7 +163,7 @@ impl Case {
         let added = wanted.iter().flat_map(|(kind, text)| fenced(kind, text));
         lines.splice(end + 1..end + 1, added);
         for (block, text) in replaced.into_iter().rev() {
-            let new = text.map(|text| fenced(&block.kind, &text)).unwrap_or_default();
+            let new = text.map_or_default(|text| fenced(&block.kind, &text));
             lines.splice(block.open..=block.close, new);
         }
     }

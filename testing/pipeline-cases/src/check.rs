@@ -99,7 +99,7 @@ fn with_traffic(observed: &Observation) -> Vec<(String, String)> {
 
 fn compare(wrong: &mut String, way: &str, expected: &[(String, String)], got: &[(String, String)]) {
     let text = |blocks: &[(String, String)], kind: &str| {
-        blocks.iter().find(|(k, _)| k == kind).map(|(_, text)| text.clone()).unwrap_or_default()
+        blocks.iter().find(|(k, _)| k == kind).map_or_default(|(_, text)| text.clone())
     };
     let mut kinds: Vec<&String> = expected.iter().chain(got).map(|(kind, _)| kind).collect();
     kinds.sort();

@@ -151,11 +151,11 @@ mod tests {
             let server = test_support::http::Server::start(|_| test_support::http::Response::status(204));
             let address = server.address();
             let begun = Instant::now();
-            pause_group(1, Duration::from_secs(3600));
+            pause_group(1, Duration::from_hours(1));
 
             let response = runtime.spawn(async move {
                 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-                tokio::time::sleep(Duration::from_secs(3600)).await;
+                tokio::time::sleep(Duration::from_hours(1)).await;
                 let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
                 stream.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
                 stream.read_u32().await.unwrap().to_be_bytes()

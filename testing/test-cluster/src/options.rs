@@ -38,7 +38,7 @@ pub fn clustered(options: &mut Options, number: usize, addresses: &[Address]) {
         tls: None,
         api_advertise: format!("127.91.0.{number}:0"),
         roles: Vec::new(),
-        replace_after: Duration::from_secs(300),
+        replace_after: Duration::from_mins(5),
         raft: cluster::raft::Timing::default(),
         network: None,
     });

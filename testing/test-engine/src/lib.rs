@@ -65,7 +65,7 @@ impl Member {
         let mut options = Options::new(dir);
         options.shards = 4;
         options.workers = 2;
-        options.checkpoint_interval = Duration::from_secs(3600);
+        options.checkpoint_interval = Duration::from_hours(1);
         options.deliveries.backoff_min = Duration::from_millis(20);
         options.deliveries.backoff_max = Duration::from_millis(100);
         change(&mut options);

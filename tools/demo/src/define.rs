@@ -14,7 +14,7 @@ pub const TASK: &str = "/kapacitor/v1/tasks/demo";
 const SCRIPT: &str = include_str!("cluster.tick");
 
 /// How long members may take to find each other and agree on a leader.
-const TIMEOUT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_mins(3);
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 

@@ -162,7 +162,7 @@ impl History {
 
     /// The deliveries of a change that were dropped.
     pub fn lost(&self, number: u64) -> &[LostDelivery] {
-        self.lost.get(&number).map(Vec::as_slice).unwrap_or_default()
+        self.lost.get(&number).map_or_default(Vec::as_slice)
     }
 
     /// The changes with deliveries that were dropped, the latest first.

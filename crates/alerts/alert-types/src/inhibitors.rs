@@ -70,7 +70,7 @@ impl Inhibitors {
     }
 
     pub fn of(&self, source: &InhibitorSource) -> &[Inhibitor] {
-        self.by_source.get(source).map(Vec::as_slice).unwrap_or_default()
+        self.by_source.get(source).map_or_default(Vec::as_slice)
     }
 
     /// An inhibitor that holds back an alert with this category and these tags.

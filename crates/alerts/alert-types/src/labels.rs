@@ -121,7 +121,7 @@ impl Matcher {
             "topic" => Label::Topic,
             "id" => Label::Id,
             "level" => Label::Level,
-            tag => Label::Tag(tag.strip_prefix("tag:").unwrap_or(tag).to_owned()),
+            tag => Label::Tag(tag.trim_prefix("tag:").to_owned()),
         };
 
         let value = value.trim();

@@ -42,7 +42,7 @@ impl MatchExpression {
 
     /// Describes the comparisons that compile, but fail for every event.
     pub fn warnings(text: &str) -> Vec<String> {
-        tick::parse_lambda(text).map(|expression| lint::warnings(&expression)).unwrap_or_default()
+        tick::parse_lambda(text).map_or_default(|expression| lint::warnings(&expression))
     }
 
     /// Whether `tags` has every tag that the expression names, even one that `isPresent` tests.
@@ -99,6 +99,7 @@ impl Scope for EventScope<'_> {
 mod tests {
     use super::*;
     use model::{EventState, Identity, Purpose, TagSet};
+    use std::assert_matches;
 
     fn event(shard: u32, index: u64, id: &str, level: Level) -> Event {
         Event {
@@ -188,7 +189,7 @@ mod tests {
             (r#""cpu" == 1"#, r#"write '1' or float("cpu")"#),
         ] {
             let found = MatchExpression::warnings(text);
-            assert!(matches!(&found[..], [only] if only.contains(advice)), "{text}: {found:?}");
+            assert_matches!(&found[..], [only] if only.contains(advice), "{text}: {found:?}");
             assert!(
                 MatchExpression::compile(text).expect(text).matches(&event, Level::Ok, 0).is_err(),
                 "{text}"

@@ -262,6 +262,7 @@ fn wrong(kind: &'static str, option: &'static str, expected: &'static str) -> De
 mod tests {
     use super::*;
     use serde_json::json;
+    use std::assert_matches;
 
     fn role(kind: &str, options: Value) -> Result<Role, String> {
         let options = options.as_object().expect("an object").clone();
@@ -343,6 +344,6 @@ mod tests {
             assert!(error.contains(part), "{options}: {error}");
         }
 
-        assert!(matches!(role("log", json!({"topics": 1})), Ok(Role::Deliver)));
+        assert_matches!(role("log", json!({"topics": 1})), Ok(Role::Deliver));
     }
 }

@@ -107,10 +107,10 @@ impl Alerting {
     ) -> Vec<ReceiverExplanation<'_>> {
         let Some(tree) = &self.tree else { return Vec::new() };
         let hold = if alert.is_firing() { self.hold(HoldScope::GroupPlan, topic, alert, now) } else { None };
-        let current = self.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
+        let current = self.tree_of(topic, alert).map_or_default(|tree| tree.groups_of(alert));
 
         // These may still need a recovery.
-        let mut former = alert.previously_routed().map(|before| tree.groups_of(&before)).unwrap_or_default();
+        let mut former = alert.previously_routed().map_or_default(|before| tree.groups_of(&before));
         former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
 
         let fingerprint = alert.fingerprint(&alert.routed_labels(self.severities()));

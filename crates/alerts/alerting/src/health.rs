@@ -90,11 +90,8 @@ impl Alerting {
 
     /// The notifications of an alert's current level that were lost, including routed ones.
     pub fn lost<'a>(&'a self, topic: &'a Name, id: &str) -> impl Iterator<Item = &'a LostDelivery> + use<'a> {
-        let losses = self
-            .history
-            .last(id, topic, Time::MAX)
-            .map(|number| self.history.lost(number))
-            .unwrap_or_default();
+        let losses =
+            self.history.last(id, topic, Time::MAX).map_or_default(|number| self.history.lost(number));
 
         let time = self.topics.latest(topic, id).map_or(Time::MAX, |alert| alert.state.time);
         let id = Name::from(id);

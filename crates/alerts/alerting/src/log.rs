@@ -350,7 +350,7 @@ impl Log {
     }
 
     pub fn edit(&mut self, key: &GroupKey, change: impl FnOnce(&mut LogEntry)) {
-        let mut entry = self.entries.get_mut(key).map(take).unwrap_or_default();
+        let mut entry = self.entries.get_mut(key).map_or_default(take);
         change(&mut entry);
         debug_assert!(entry.listed().is_sorted_by_key(|(fingerprint, _)| fingerprint), "a listing is sorted");
 

@@ -9,6 +9,7 @@ use alert_types::{Delivery, HandlerSpec, SilenceSpec};
 use alerting::{Disposition, Error, Verdict};
 use catalog::{Catalog, Command, OutboxLimits, Outcome, QueueChanges, Rejection};
 use model::{Event, Inhibitor, Level, Purpose, TagSet};
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -313,11 +314,11 @@ fn handlers_have_their_rules() {
     for (topic, spec) in
         [("a b", handler("h")), ("t", handler("a b")), ("t", with("x", "", serde_json::json!({})))]
     {
-        assert!(matches!(member.define(topic, spec), Err(Rejection::Alerting(Error::Invalid(_)))));
+        assert_matches!(member.define(topic, spec), Err(Rejection::Alerting(Error::Invalid(_))));
     }
 
     let ids = |member: &Restarting, topic: &str| -> Vec<String> {
-        let handlers = member.catalog().topic(topic).map(|topic| topic.handlers()).unwrap_or_default();
+        let handlers = member.catalog().topic(topic).map_or_default(|topic| topic.handlers());
         handlers.iter().map(|handler| handler.spec.id.to_string()).collect()
     };
     assert_eq!(ids(&member, "t"), ["a", "h2"]);
@@ -434,10 +435,10 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     member.apply(Command::EndSilence { id: "s".into(), now: 500 }).expect("never refused");
     assert_eq!(member.notify(500)[0].previous_level, Level::Critical);
     let broken = SilenceSpec { matchers: vec![], ..silence(1) };
-    assert!(matches!(
+    assert_matches!(
         member.apply(Command::PutSilence { silence: broken, now: 0 }),
         Err(Rejection::Alerting(Error::Invalid(_)))
-    ));
+    );
 }
 
 #[test]

@@ -5,6 +5,7 @@ use alert_types::{DeliveryId, DropReason};
 use alerting::Disposition;
 use catalog::{Command, Error, OutboxLimits, Outcome, Rejection, Status, TaskPatch};
 use model::Level;
+use std::assert_matches;
 
 const ANON: &str = "main:a:alert2";
 
@@ -185,7 +186,7 @@ fn handlers_are_checked() {
 fn newer_and_damaged_records_are_named() {
     let mut bytes = Command::DeleteTask { id: "a".into() }.encode();
     bytes[0] = 9;
-    assert!(matches!(Command::decode(&bytes), Err(Error::Version { found: 9, .. })));
+    assert_matches!(Command::decode(&bytes), Err(Error::Version { found: 9, .. }));
 
     let mut member = with_handler();
     member.publish(vec![critical(1)], OutboxLimits::default());
@@ -193,7 +194,7 @@ fn newer_and_damaged_records_are_named() {
         let mut store = member.store.clone();
         store.insert(key, vec![1]);
         let error = catalog::Catalog::load(&store).unwrap_err();
-        assert!(matches!(error, Error::Damaged { .. }), "{error}");
+        assert_matches!(error, Error::Damaged { .. }, "{error}");
     }
 
     let mut store = member.store.clone();

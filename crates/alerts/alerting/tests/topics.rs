@@ -8,6 +8,7 @@ use alerting::{Alerting, ApplyContext, Order, QueueChanges, RECOVERED_MAX, Verdi
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
 use model::{Event, Purpose, TagSet};
+use std::assert_matches;
 use std::sync::Arc;
 
 fn terms() -> ApplyContext {
@@ -57,10 +58,10 @@ fn handlers_get_what_they_match() {
     }
 
     let handlers = report(&mut state, "e", Critical, |_| ()).decisions.remove(0).topics.remove(0).handlers;
-    assert!(matches!(
+    assert_matches!(
         handlers[..],
         [(_, Verdict::Notify), (_, Verdict::NoMatch), (_, Verdict::MatchFailed(_))]
-    ));
+    );
     assert_eq!(report(&mut state, "e", Critical, |_| ()).deliveries, []);
 }
 

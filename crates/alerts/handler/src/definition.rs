@@ -191,6 +191,7 @@ fn text<'d>(definition: &'d Map<String, Value>, name: &str) -> &'d str {
 mod tests {
     use super::*;
     use serde_json::json;
+    use std::assert_matches;
 
     fn file(rest: &str) -> Document {
         read(Document::from_yaml(&format!("topic: ops\nid: 007\n{rest}")).expect("YAML"))
@@ -230,7 +231,7 @@ mod tests {
         ] {
             let file = file(rest);
             let found = [file.warnings.clone(), warnings(&spec(&file).expect("a handler").1)].concat();
-            assert!(matches!(&found[..], [only] if only.contains(expected)), "{rest}: {found:?}");
+            assert_matches!(&found[..], [only] if only.contains(expected), "{rest}: {found:?}");
         }
     }
 }

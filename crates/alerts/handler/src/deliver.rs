@@ -64,9 +64,9 @@ impl Default for Settings {
         Settings {
             entries_max: 1_000_000,
             bytes_max: 64 << 20,
-            age_max: Duration::from_secs(24 * 3600),
+            age_max: Duration::from_hours(24),
             backoff_min: Duration::from_millis(500),
-            backoff_max: Duration::from_secs(60),
+            backoff_max: Duration::from_mins(1),
             provisional: false,
         }
     }

@@ -46,7 +46,7 @@ fn list(problems: &[String]) -> String {
 }
 
 fn hint(nearest: &Option<String>) -> String {
-    nearest.as_ref().map(|name| format!("; did you mean {name:?}?")).unwrap_or_default()
+    nearest.as_ref().map_or_default(|name| format!("; did you mean {name:?}?"))
 }
 
 /// What the deliverer can do about a failure, apart from retrying.

@@ -133,7 +133,7 @@ impl Markup {
                 // Templates for Alertmanager escape their values themselves, as with `reReplaceAll "([.-])" "\\$1"`.
                 let is_escaped = (before.len() - before.trim_end_matches('\\').len()) % 2 == 1;
                 let escaped = backslashes(text, "\\_*[]()~`>#+-=|{}.!");
-                if is_escaped { escaped.strip_prefix('\\').unwrap_or(&escaped).to_owned() } else { escaped }
+                if is_escaped { escaped.trim_prefix('\\').to_owned() } else { escaped }
             }
             (_, "`" | "``" | "```") => text.replace('`', BACKTICK),
             (_, ")") => gofmt::url::escape_only(text, " ()"),

@@ -108,7 +108,7 @@ impl MessageTemplates {
 
     pub(crate) fn origins<'e>(&self, event: &'e Event) -> Origins<'e> {
         let templates = self.lookup.get().and_then(|lookup| lookup(&event.task, &event.node));
-        templates.map(|templates| templates.origins(event)).unwrap_or_default()
+        templates.map_or_default(|templates| templates.origins(event))
     }
 }
 

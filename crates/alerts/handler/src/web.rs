@@ -19,7 +19,7 @@ use std::time::Duration;
 pub(crate) use http_client::{FORM, basic, error_message, form};
 
 /// The longest delay that a response may request.
-const WAIT_MAX: Duration = Duration::from_secs(3600);
+const WAIT_MAX: Duration = Duration::from_hours(1);
 
 /// Bytes of a response that are read if it decides the next request.
 const RESULT_BYTES_MAX: usize = 1 << 20;

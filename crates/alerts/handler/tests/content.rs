@@ -6,6 +6,7 @@ use alert_types::{Delivery, DropReason};
 use handler::{AlertTemplates, DeliveryReport};
 use model::{Event, Level, TagSet, Value as Field};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::sync::Arc;
 use test_support::http::Response;
 
@@ -221,7 +222,7 @@ async fn pushover_is_not_retried_with_an_invalid_key() {
         Receiver::with(|_| Response::new(400, &[], r#"{"user":"invalid","errors":["no"],"status":0}"#));
     let mut rig = rig(&receiver);
     rig.deliverer.submit(alert("pushover", json!({}), |_| {}));
-    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
+    assert_matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. });
     assert_eq!(receiver.requests(1).await.len(), 1);
 }
 

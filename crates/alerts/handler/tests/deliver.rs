@@ -6,6 +6,7 @@ use alert_types::{DeliveryId, DropReason};
 use handler::{DeliveryReport, LaneStats, Services, Settings};
 use model::{Level, Name};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -188,11 +189,11 @@ async fn a_full_lane_drops_the_oldest_and_reports_it() {
 async fn old_deliveries_are_dropped() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
     let receiver = Receiver::start(&[oops, oops]);
-    let mut rig = Rig::new(Settings { age_max: Duration::from_secs(3600), ..fast() });
+    let mut rig = Rig::new(Settings { age_max: Duration::from_hours(1), ..fast() });
     let mut old = delivery(1, "e", Level::Info, &post("p", &receiver.url()));
     old.created -= 3601 * 1_000_000_000;
     rig.deliverer.submit(old);
-    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Age, .. }));
+    assert_matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Age, .. });
 }
 
 #[tokio::test]

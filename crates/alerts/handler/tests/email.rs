@@ -9,6 +9,7 @@ use config::tables::Smtp;
 use handler::{DeliveryReport, Services};
 use model::Level;
 use serde_json::json;
+use std::assert_matches;
 use std::sync::Arc;
 use test_support::free_port;
 
@@ -230,8 +231,9 @@ async fn other_logins_and_implicit_tls() {
         let Some((mut server, port)) = start(&[cert, key, mode]).await else { return };
         let mut rig = Rig::with(fast(), services(Smtp { port, hello: "relay".into(), ..smtp }));
         rig.submit(1, "e", Level::Critical, &spec("mail", "smtp", json!({})));
-        assert!(
-            matches!(rig.report().await, DeliveryReport::Delivered { .. }),
+        assert_matches!(
+            rig.report().await,
+            DeliveryReport::Delivered { .. },
             "{mode}: {:?}",
             rig.deliverer.stats()
         );

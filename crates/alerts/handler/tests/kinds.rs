@@ -5,6 +5,7 @@ use alert_types::DropReason;
 use handler::{DeliveryReport, Endpoint, Services};
 use model::Level;
 use serde_json::json;
+use std::assert_matches;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use test_support::free_port;
@@ -288,9 +289,9 @@ async fn post_times_out() {
 async fn post_to_no_url() {
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &post("p", "no url {{ .ID }}"));
-    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
+    assert_matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. });
     rig.submit(2, "e", Level::Info, &post("q", "http://127.0.0.1/{{ .Nope }}"));
-    assert!(matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. }));
+    assert_matches!(rig.report().await, DeliveryReport::Dropped { reason: DropReason::Refused, .. });
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use alert_types::HandlerSpec;
 use catalog::{Catalog, Command, OutboxLimits, Outcome};
 use handler::DeliveryReport;
 use model::{Event, Level};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,10 +74,10 @@ async fn undelivered_notifications_survive_a_restart() {
     let mut rig = Rig::new(handler::Settings { backoff_min: Duration::from_secs(1), ..fast() });
     assert_eq!(member.publish(&rig, &events), 3);
     let arrived = rig.report().await;
-    assert!(matches!(arrived, DeliveryReport::Delivered { .. }));
+    assert_matches!(arrived, DeliveryReport::Delivered { .. });
     member.note(arrived);
     let failed = rig.report().await;
-    assert!(matches!(failed, DeliveryReport::Failed { attempts: 1, .. }));
+    assert_matches!(failed, DeliveryReport::Failed { attempts: 1, .. });
     member.note(failed);
     rig.deliverer.drain(Duration::ZERO).await;
 

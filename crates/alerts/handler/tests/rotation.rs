@@ -7,6 +7,7 @@ use handler::alertmanager::confirm_files;
 use handler::{DeliveryReport, Peers, RemoteAttempt, RemoteResult};
 use routing::{Routes, secret_files};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::pin::Pin;
 use std::sync::Arc;
 use tempfile::TempDir;
@@ -212,7 +213,7 @@ async fn the_member_that_has_the_file_delivers_for_the_others() {
     other.rotate("new");
 
     member.submit();
-    assert!(matches!(member.rig.outcome().await, DeliveryReport::Delivered { .. }));
+    assert_matches!(member.rig.outcome().await, DeliveryReport::Delivered { .. });
     member.notify().await;
     assert_eq!(tokens(&receiver).await, ["old", "new", "new"]);
 }

@@ -8,6 +8,7 @@ use config::tables as t;
 use handler::{DeliveryReport, Services};
 use model::Level;
 use serde_json::{Map, Value, json};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use test_support::free_port;
@@ -625,7 +626,7 @@ async fn sensu_gets_a_result_once_if_it_closes_without_a_response() {
     BufReader::new(stream).read_line(&mut String::new()).await.expect("a line");
     tokio::select! {
         _ = listener.accept() => panic!("the result was sent again"),
-        report = rig.report() => assert!(matches!(report, DeliveryReport::Dropped { reason: DropReason::Refused, .. })),
+        report = rig.report() => assert_matches!(report, DeliveryReport::Dropped { reason: DropReason::Refused, .. }),
     }
 }
 

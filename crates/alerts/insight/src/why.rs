@@ -89,7 +89,7 @@ pub fn tag_matchers(sources: &[String]) -> Result<Vec<(String, Matcher)>, TaskEr
     let parse = |text: &String| {
         let matcher = Matcher::parse(text).map_err(TaskError::invalid)?;
         let name = matcher.parts().0.into_owned();
-        if ["id", "level", "topic"].contains(&name.strip_prefix("label:").unwrap_or(&name)) {
+        if ["id", "level", "topic"].contains(&name.trim_prefix("label:")) {
             let why =
                 format!("select by tags, such as host=db1; for a tag that is named {name}, write tag:{name}");
             return Err(TaskError::Invalid(why));

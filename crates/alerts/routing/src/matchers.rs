@@ -133,7 +133,7 @@ fn typing_error(matcher: &str) -> Option<String> {
 /// Splits `{a="1", b="2,3"}` at the commas outside of quotes.
 fn split(text: &str) -> Vec<&str> {
     let text = text.trim();
-    let text = text.strip_prefix('{').map_or(text, |inner| inner.strip_suffix('}').unwrap_or(inner));
+    let text = text.strip_prefix('{').map_or(text, |inner| inner.trim_suffix('}'));
     let mut is_quoted = false;
     let mut is_escaped = false;
 

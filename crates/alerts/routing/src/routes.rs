@@ -144,7 +144,7 @@ impl Routes {
         let Notification { receiver, key, labels, .. } = notification;
         let routes = || self.root.all().filter(|route| route.receiver == *receiver);
         let route = routes().find(|route| route.has_group(labels, key)).or_else(|| routes().next());
-        route.map(|route| route.labels.render(notification, external_url)).unwrap_or_default()
+        route.map_or_default(|route| route.labels.render(notification, external_url))
     }
 
     pub fn has_interval(&self, name: &str) -> bool {

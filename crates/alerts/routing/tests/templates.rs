@@ -4,6 +4,7 @@ use crate::labels;
 use model::{Identity, Level};
 use routing::templates::{Data, library};
 use routing::{Notification, RoutedAlert};
+use std::assert_matches;
 use template::Template;
 
 fn notification() -> Notification {
@@ -148,7 +149,7 @@ fn no_function_gets_around_the_limits() {
     ] {
         let source = format!("{setup}{{{{ range 100 }}}}{{{{ $x := {action} }}}}{{{{ end }}}}");
         let template = Template::with_library(&source, "text", &library).expect(action).with_limits(limits);
-        assert!(matches!(template.render_marked(&data), Err(template::Error::Limit { .. })), "{action}");
+        assert_matches!(template.render_marked(&data), Err(template::Error::Limit { .. }), "{action}");
     }
 }
 

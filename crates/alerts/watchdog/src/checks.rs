@@ -345,7 +345,7 @@ mod tests {
                 with_tokens: false,
                 path: String::new(),
                 of_each_member: false,
-                interval: Duration::from_secs(60),
+                interval: Duration::from_mins(1),
                 is_assumed,
             };
             let dir = tempfile::tempdir().expect("a directory");

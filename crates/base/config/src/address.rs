@@ -65,7 +65,7 @@ fn host(address: &str) -> String {
         "https://" => ":443",
         _ => "",
     };
-    format!("{scheme}{}", host.strip_suffix(default_port).unwrap_or(&host))
+    format!("{scheme}{}", host.trim_suffix(default_port))
 }
 
 /// The scheme with its `://`, which is empty if the address has none, and the rest.

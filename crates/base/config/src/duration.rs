@@ -29,7 +29,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
         return Err("a duration must not be negative");
     }
 
-    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    let mut rest = text.trim_prefix('+');
     if rest == "0" {
         return Ok(Duration::ZERO);
     }

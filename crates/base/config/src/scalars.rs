@@ -296,7 +296,7 @@ fn integer(number: &DeInteger<'_>) -> Option<i64> {
 fn parse_integer(text: &str) -> Option<i64> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(rest) => ("-", rest),
-        None => ("", text.strip_prefix('+').unwrap_or(text)),
+        None => ("", text.trim_prefix('+')),
     };
     let lower = digits.to_ascii_lowercase();
 

@@ -59,12 +59,13 @@ pub fn read_secret(path: &Path) -> Result<String, SettingError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_secret_has_the_last_usable_content_of_its_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("token");
-        assert!(matches!(Secret::from_file(&path), Err(SettingError::Unavailable(_))));
+        assert_matches!(Secret::from_file(&path), Err(SettingError::Unavailable(_)));
 
         std::fs::write(&path, "old\n").unwrap();
         let secret = Secret::from_file(&path).unwrap();

@@ -39,7 +39,7 @@ use std::time::{Duration, SystemTime};
 
 const AGENT: &str = concat!("Farad/", env!("CARGO_PKG_VERSION"));
 /// The longest wait that a receiver may ask for.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
 /// The header of every outgoing request. By it, Farad's API tells a local client from a task or handler that calls the API.
 pub const OUTBOUND: header::HeaderName = header::HeaderName::from_static("x-farad-outbound");

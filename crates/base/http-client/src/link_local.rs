@@ -54,8 +54,8 @@ pub fn allow_configured_hosts(addresses: &[String]) {
 
 /// Whether a receiver at `host`, which is or resolves to `address`, must not be reached.
 pub(crate) fn is_refused(host: &str, address: IpAddr) -> bool {
-    let networks = ALLOWED_NETWORKS.get().map(Vec::as_slice).unwrap_or_default();
-    let hosts = CONFIGURED_HOSTS.get().map(Vec::as_slice).unwrap_or_default();
+    let networks = ALLOWED_NETWORKS.get().map_or_default(Vec::as_slice);
+    let hosts = CONFIGURED_HOSTS.get().map_or_default(Vec::as_slice);
     Exceptions { networks, hosts }.refuses(host, address)
 }
 

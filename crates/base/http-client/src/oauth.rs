@@ -11,14 +11,14 @@ use serde_json::Value;
 use std::time::{Duration, Instant};
 
 /// The lifetime of tokens for which the issuer names none.
-const LIFETIME: Duration = Duration::from_secs(300);
-const LIFETIME_MAX: Duration = Duration::from_secs(24 * 3600);
+const LIFETIME: Duration = Duration::from_mins(5);
+const LIFETIME_MAX: Duration = Duration::from_hours(24);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// OAuth sets no limit, and JWTs with many claims are long.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// The default for how long before its expiry a token is renewed.
-pub const MARGIN: Duration = Duration::from_secs(60);
+pub const MARGIN: Duration = Duration::from_mins(1);
 
 /// How to request a token.
 #[derive(Clone, Debug, Default)]

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// How long a [`RenewingClient`] uses its connections.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
+const RENEWAL_INTERVAL: Duration = Duration::from_mins(1);
 
 tokio::task_local! {
     /// Whether the current request has opened a connection. reqwest does not report which one it has used.

@@ -45,7 +45,7 @@ async fn request(directory: &Path, name: &str, server_options: &str, tls: &Tls) 
     match http_client::client(tls, None) {
         Ok(client) => {
             let response = client.get(format!("https://localhost:{port}/")).send().await;
-            response.err().map(|error| http_client::root_cause(&error)).unwrap_or_default()
+            response.err().map_or_default(|error| http_client::root_cause(&error))
         }
         Err(error) => error.to_string(),
     }

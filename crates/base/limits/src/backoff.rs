@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn doubles_within_bounds() {
         let min = Duration::from_millis(500);
-        let max = Duration::from_secs(60);
+        let max = Duration::from_mins(1);
         let backoff = Backoff::new(min, max);
         for (attempts, whole) in [(1, 500), (2, 1000), (3, 2000), (8, 60_000), (31, 60_000), (1000, 60_000)] {
             for delivery in 0..100 {

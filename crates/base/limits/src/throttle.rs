@@ -93,7 +93,7 @@ mod tests {
         assert_eq!(written, expected);
 
         // The line stops, and repeats again later.
-        let later = start + Duration::from_secs(9000);
+        let later = start + Duration::from_mins(150);
         assert!(throttle.is_over(later));
         assert_eq!(throttle.due(later), Some(569));
         assert_eq!(throttle.due(later + INTERVAL_MIN / 2), None);

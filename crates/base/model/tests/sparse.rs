@@ -2,6 +2,7 @@
 
 use model::{Column, Data, Value};
 use proptest::prelude::*;
+use std::assert_matches;
 
 /// Values of one column, each after this many rows without one.
 fn gaps() -> impl Strategy<Value = Vec<(usize, Value)>> {
@@ -71,8 +72,8 @@ proptest! {
 #[test]
 fn missing_values_use_no_memory() {
     let (mut column, _) = column(&[(100_000, Value::Int(7))], 1_000_000);
-    assert!(matches!(column.data, Data::Sparse(_)));
+    assert_matches!(column.data, Data::Sparse(_));
     assert!(column.stored() < 10, "{}", column.stored());
     column = column.slice(100_000, 100_010);
-    assert!(matches!(column.data, Data::Int(_)), "a short column is stored as it is");
+    assert_matches!(column.data, Data::Int(_), "a short column is stored as it is");
 }

@@ -104,7 +104,7 @@ fn without_password(uri: &Uri) -> String {
 fn without_query(uri: &Uri) -> String {
     let host =
         uri.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or_default();
-    let scheme = uri.scheme_str().map(|scheme| format!("{scheme}://")).unwrap_or_default();
+    let scheme = uri.scheme_str().map_or_default(|scheme| format!("{scheme}://"));
     format!("{scheme}{host}{}", uri.path())
 }
 

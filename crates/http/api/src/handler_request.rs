@@ -95,7 +95,7 @@ pub fn read(value: &Value) -> Result<HandlerRequest, String> {
         Some(other) => return Err(wrong("options", other, "map[string]interface {}")),
     };
     let spec = HandlerSpec::new(&text("id")?, &text("kind")?, options);
-    let ignored = value.as_object().map(handler::definition::ignored_keys).unwrap_or_default();
+    let ignored = value.as_object().map_or_default(handler::definition::ignored_keys);
     Ok(HandlerRequest {
         spec: HandlerSpec { matching: text("match")?, ..spec },
         topic: text("topic")?,

@@ -20,9 +20,9 @@ use tokio::time::{Instant, sleep};
 const PAGES_MAX: usize = 100;
 
 /// The browser must reconnect after this time, so that its session is checked again.
-const TIME_MAX: Duration = Duration::from_secs(300);
+const TIME_MAX: Duration = Duration::from_mins(5);
 
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Rendering one page may use 1/`SHARE` of a core.
 const SHARE: u32 = 200;

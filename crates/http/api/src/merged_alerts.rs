@@ -72,7 +72,7 @@ pub fn find(
 
 /// The groups of an alert in the routing tree.
 pub fn groups_of(alerting: &Alerting, topic: &str, alert: &Alert) -> Vec<(GroupName, Group)> {
-    alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default()
+    alerting.tree_of(topic, alert).map_or_default(|tree| tree.groups_of(alert))
 }
 
 impl<'c> MergedAlert<'c> {
@@ -118,7 +118,7 @@ impl<'c> MergedAlert<'c> {
     }
 
     pub fn groups(&self) -> Vec<(GroupName, Group)> {
-        self.routed().map(|(topic, alert)| groups_of(self.alerting, topic, alert)).unwrap_or_default()
+        self.routed().map_or_default(|(topic, alert)| groups_of(self.alerting, topic, alert))
     }
 
     /// Whether time intervals mute all of its routes.

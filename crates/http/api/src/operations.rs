@@ -81,7 +81,7 @@ impl Actor {
         element: Option<&str>,
         change: config::Change,
     ) -> Result<Vec<String>, ApiError> {
-        let below = element.map(|element| format!("/{element}")).unwrap_or_default();
+        let below = element.map_or_default(|element| format!("/{element}"));
         self.authorize(&Method::POST, &format!("/config/{section}{below}"))?;
         let engine = self.engine();
         let current = engine.overridden_config().ok_or(ApiError::OverridesDisabled)?;

@@ -34,7 +34,7 @@ impl Prefix {
         if (!rest.is_empty() && !rest.starts_with('/')) || is_route(uri.path()) {
             return None;
         }
-        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = uri.query().map_or_default(|query| format!("?{query}"));
         format!("/{}{query}", rest.trim_start_matches('/')).parse().ok()
     }
 

@@ -73,10 +73,10 @@ impl Default for Timeouts {
     fn default() -> Timeouts {
         Timeouts {
             request_headers: Duration::from_secs(30),
-            request_body: Duration::from_secs(60),
-            unread_response: Duration::from_secs(60),
+            request_body: Duration::from_mins(1),
+            unread_response: Duration::from_mins(1),
             // The client must close first, or a request can meet the close. Prometheus waits five minutes.
-            idle: Duration::from_secs(360),
+            idle: Duration::from_mins(6),
             response_memory: Duration::from_secs(10),
             check_interval: Duration::from_secs(5),
             page_refresh: Duration::from_secs(2),

@@ -55,7 +55,7 @@ pub fn whole(engine: &Engine, view: &TaskView, format: Format, diagnoses: Vec<St
     // As in Kapacitor, these are empty here, but missing or null in lists.
     task.template_id.get_or_insert_default();
     task.stats.get_or_insert_default();
-    let warnings = view.built().map(|task| engine.task_warnings(task)).unwrap_or_default();
+    let warnings = view.built().map_or_default(|task| engine.task_warnings(task));
     let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
     Task { lost_alerts: lost_alerts(view), warnings: [undeclared, warnings, diagnoses].concat(), ..task }
 }

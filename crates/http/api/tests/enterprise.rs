@@ -57,7 +57,7 @@ impl Meta {
 }
 
 async fn start(address: &str) -> Fixture {
-    start_remembering(address, Duration::from_secs(600)).await
+    start_remembering(address, Duration::from_mins(10)).await
 }
 
 async fn start_remembering(address: &str, expiration: Duration) -> Fixture {
@@ -66,7 +66,7 @@ async fn start_remembering(address: &str, expiration: Duration) -> Fixture {
     let enterprise = Some(Arc::new(Enterprise::new(node, expiration)));
     let auth =
         AuthSettings { required: true, users: true, bcrypt_cost: 4, enterprise, ..AuthSettings::default() };
-    let auth = AuthSettings { cache_expiration: Duration::from_secs(600), ..auth };
+    let auth = AuthSettings { cache_expiration: Duration::from_mins(10), ..auth };
     Fixture::start_as(|settings| Settings { auth, ..settings }, None).await
 }
 

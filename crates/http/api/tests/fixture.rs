@@ -297,7 +297,7 @@ pub fn guarded(settings: Settings) -> Settings {
         required: true,
         users: true,
         bcrypt_cost: 4,
-        cache_expiration: Duration::from_secs(600),
+        cache_expiration: Duration::from_mins(10),
         shared_secret: "shared".into(),
         admin_password: "secret".into(),
         pprof_is_open: true,

@@ -1,5 +1,6 @@
 //! Load directories of a standalone server and of the members of a cluster.
 
+use std::assert_matches;
 use test_cluster::options as cluster_options;
 
 use api::load_dir::LoadDir;
@@ -177,10 +178,8 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
     server.put("tasks/bad.flux", "x()");
     server.put("tasks/cpu.tick", &self::script("one"));
     let failed = load().await;
-    assert!(
-        matches!(&failed[..], [failure] if failure.starts_with("tasks/bad.flux: invalid options: no task options defined;")),
-        "{failed:?}"
-    );
+    assert_matches!(&failed[..], [failure] if failure.starts_with("tasks/bad.flux: invalid options: no task options defined;"),
+        "{failed:?}");
     assert_eq!(defined(), ["cpu / hour 1h true"]);
     assert_eq!(server.defined(), ["task cpu one enabled"]);
 

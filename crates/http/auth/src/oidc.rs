@@ -30,7 +30,7 @@ use transport::Transport;
 pub const CALLBACK: &str = "/console/login/callback";
 
 /// How long the provider's discovery document is cached.
-const METADATA_TTL: Duration = Duration::from_secs(600);
+const METADATA_TTL: Duration = Duration::from_mins(10);
 
 /// The `oidc-*` keys of `[auth]`.
 #[derive(Default)]

@@ -25,7 +25,7 @@ const DELAY: Duration = Duration::from_millis(100);
 const DOUBLED_MAX: u32 = 7;
 
 /// Failed logins are forgotten after this time.
-const REMEMBERED: Duration = Duration::from_secs(900);
+const REMEMBERED: Duration = Duration::from_mins(15);
 
 /// The limit on queued checks of one client, once it is throttled.
 const WAITING_MAX: usize = 16;
@@ -240,7 +240,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn guesses_are_slowed_and_others_are_not() {
-        let passwords = Passwords::new(4, Duration::from_secs(600));
+        let passwords = Passwords::new(4, Duration::from_mins(10));
         let ann = user(&passwords, "right");
         let here = IpAddr::from([10, 0, 0, 1]);
         let there = IpAddr::from([10, 0, 0, 2]);
@@ -288,7 +288,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_cached_password_expires_and_ends_with_a_change() {
-        let passwords = Passwords::new(4, Duration::from_secs(600));
+        let passwords = Passwords::new(4, Duration::from_mins(10));
         let here = IpAddr::from([10, 0, 0, 1]);
         let ann = user(&passwords, "old");
         assert!(passwords.verify(Some(&ann), "ann", "old", here).await.expect("its turn"));

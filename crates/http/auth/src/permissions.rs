@@ -43,7 +43,7 @@ pub fn parse<'n>(names: impl IntoIterator<Item = &'n str>) -> Result<BTreeSet<Pe
 }
 
 pub fn resource(path: &str) -> &str {
-    if WRITES.contains(&path) { WRITE } else { path.strip_prefix(BASE).unwrap_or(path) }
+    if WRITES.contains(&path) { WRITE } else { path.trim_prefix(BASE) }
 }
 
 /// Whether a request only reads although its method is POST, which clients of Prometheus use for queries.

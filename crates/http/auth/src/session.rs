@@ -48,7 +48,7 @@ impl Authenticator {
     pub fn begin_external_session(&self, name: &str, groups: Vec<String>) -> Session {
         let settings = &self.settings;
         let user = Arc::new(settings.groups.user(name, &groups));
-        let issuer = settings.oidc.as_ref().map(|oidc| oidc.issuer().to_owned()).unwrap_or_default();
+        let issuer = settings.oidc.as_ref().map_or_default(|oidc| oidc.issuer().to_owned());
         let external = Some(ExternalIdentity { issuer, groups: settings.groups.relevant(groups) });
         Session { external, ..self.begin_session(user) }
     }
@@ -74,7 +74,7 @@ impl Authenticator {
     /// The token after a login. Just after the first start, the key may not exist yet.
     pub async fn first_token(&self, session: &Session) -> Result<String, TaskError> {
         self.engine.make_subscription_key().await?;
-        Ok(self.engine.session_key().map(|key| session.token(&key)).unwrap_or_default())
+        Ok(self.engine.session_key().map_or_default(|key| session.token(&key)))
     }
 
     /// A token that lasts longer, if one is due.

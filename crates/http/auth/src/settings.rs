@@ -54,11 +54,11 @@ pub struct SessionLimits {
 
 impl SessionLimits {
     /// Logouts are remembered for this long, because members can have different lifetimes.
-    pub const LIFETIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+    pub const LIFETIME_MAX: Duration = Duration::from_hours(720);
 }
 
 impl Default for SessionLimits {
     fn default() -> SessionLimits {
-        SessionLimits { idle: Duration::from_secs(3600), lifetime: Duration::from_secs(12 * 3600) }
+        SessionLimits { idle: Duration::from_hours(1), lifetime: Duration::from_hours(12) }
     }
 }

@@ -104,16 +104,17 @@ fn silences(silences: &[Silence]) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_rule_that_cannot_fire_is_not_ok() {
         let state = |stop: &str| state(&Why { stop: Some(stop.to_owned()), ..Why::default() }, &[]);
 
-        assert!(matches!(state("below-threshold"), Some(State::Ok)));
-        assert!(matches!(state("pending"), Some(State::Pending)));
+        assert_matches!(state("below-threshold"), Some(State::Ok));
+        assert_matches!(state("pending"), Some(State::Pending));
         assert!(state("unknown").is_none());
         for stop in ["no-points", "missing-field", "error", "failed"] {
-            assert!(matches!(state(stop), Some(State::NoData)), "{stop}");
+            assert_matches!(state(stop), Some(State::NoData), "{stop}");
         }
     }
 }

@@ -54,7 +54,7 @@ pub(crate) fn parse(kind: ValueType, typed: &str) -> Result<Value, String> {
             _ => Err(format!("{text} is not a duration: enter a value such as 30s, 5m or 1h.")),
         },
         ValueType::Lambda => {
-            let source = text.strip_prefix("lambda:").unwrap_or(text);
+            let source = text.trim_prefix("lambda:");
             let invalid = |error: tick::Diagnostic| format!("Invalid expression: {}", error.one_line(source));
             tick::parse_lambda(source).map(Value::Lambda).map_err(invalid)
         }
@@ -67,7 +67,7 @@ pub fn literal(value: &Value) -> String {
     match value {
         Value::String(text) => quote(text),
         Value::Float(number) => limit::in_script(&model::Value::Float(*number)),
-        _ => value.to_literal(Span::default()).map(|expr| tick::format_expr(&expr)).unwrap_or_default(),
+        _ => value.to_literal(Span::default()).map_or_default(|expr| tick::format_expr(&expr)),
     }
 }
 

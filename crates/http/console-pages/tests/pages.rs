@@ -202,7 +202,7 @@ fn tried(is_new: bool) -> TrialResult {
     TrialResult {
         data: evil(),
         outcome: Ok(Comparison {
-            needs: Some(std::time::Duration::from_secs(7200)),
+            needs: Some(std::time::Duration::from_hours(2)),
             is_new,
             is_without_data: false,
             counts: BTreeMap::from([(Difference::Appears, 2)]),

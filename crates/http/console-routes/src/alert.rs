@@ -107,7 +107,7 @@ fn detail(server: &Server, firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) ->
         condition,
         rule_number: firing.prometheus_rule(found).map(|(number, _)| number),
         details: state.description().to_owned(),
-        runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
+        runbook: annotations.get(Event::RUNBOOK).map_or_default(plain),
         annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
         acknowledged: merged.ack().map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
         pager_warnings: acknowledgement_warnings(&merged).into_iter().collect(),

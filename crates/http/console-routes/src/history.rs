@@ -91,7 +91,7 @@ pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::hi
 
     console_pages::history::Change {
         id: change.id.to_string(),
-        topic: change.topics.last().map(ToString::to_string).unwrap_or_default(),
+        topic: change.topics.last().map_or_default(ToString::to_string),
         time: change.time,
         from: change.previous_level,
         to: change.level,

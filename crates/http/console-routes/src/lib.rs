@@ -207,7 +207,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
     if call.path == CHECK {
         let engine = &call.server.engine;
         let task = engine.catalog().task(&call.param("task")).cloned();
-        let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
+        let vars = task.map_or_default(|task| task.vars.clone());
         let is_task = call.param("template").is_empty();
         return act::check(engine, is_task.then_some(&vars), &text).await;
     }

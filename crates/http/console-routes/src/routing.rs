@@ -37,7 +37,7 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
     let current = routes.intervals_at(engine::clock::wall());
     let tested = (!typed.trim().is_empty()).then(|| labels(typed));
     let labels = tested.as_ref().and_then(|labels| labels.as_ref().ok());
-    let ends = labels.map(|labels| routes.root.route(labels)).unwrap_or_default();
+    let ends = labels.map_or_default(|labels| routes.root.route(labels));
 
     let destination = |end: &&Route| Destination {
         receiver: end.receiver.to_string(),

@@ -206,7 +206,7 @@ async fn save(
     let stored = if is_expired { None } else { stored };
     let zone = Some(submission.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
     let fields = submission.form.with("match", &lines).with("zone", zone);
-    let fields = fields.with("version", &stored.map(version).unwrap_or_default());
+    let fields = fields.with("version", &stored.map_or_default(version));
     let refused = Some(format!("Not saved: {why}"));
     Ok(editor(&submission.server, &submission.request, stored, fields, preview, refused)
         .reply(&submission.request))

@@ -11,7 +11,7 @@ use test_support::{until, until_async};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_ends_when_it_is_idle_and_after_its_lifetime() {
     let short = Duration::from_secs(3);
-    let long = Duration::from_secs(3600);
+    let long = Duration::from_hours(1);
     for (sessions, renews) in [
         (SessionLimits { idle: short, lifetime: long }, false),
         (SessionLimits { idle: long, lifetime: short }, true),

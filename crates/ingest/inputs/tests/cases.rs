@@ -75,7 +75,7 @@ fn collectd(settings: &[(&str, &str)], input: &str) -> String {
         dropped = reader.packet(&bytes(input), lines)?;
         Ok(())
     });
-    text + &dropped.map(|reason| reason + "\n").unwrap_or_default()
+    text + &dropped.map_or_default(|reason| reason + "\n")
 }
 
 fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {

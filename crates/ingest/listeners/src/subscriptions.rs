@@ -366,7 +366,7 @@ impl Listeners {
             let query = if settings.with_tokens { String::new() } else { self.engine.subscription_query() };
             let urls = |database: &str| {
                 let token = settings.with_tokens.then(|| self.engine.subscription_token(database)).flatten();
-                let login = token.map(|token| format!("{SUBSCRIBER}:{token}@")).unwrap_or_default();
+                let login = token.map_or_default(|token| format!("{SUBSCRIBER}:{token}@"));
                 let url =
                     |address| format!("{}://{login}{address}{}{query}", settings.protocol, settings.path);
                 addresses.iter().map(url).collect::<Vec<String>>()
@@ -437,7 +437,7 @@ impl Listeners {
             return None;
         }
 
-        let id = catalog.cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
+        let id = catalog.cluster().map_or_default(|cluster| cluster.id.clone());
         let of_members = catalog.members().map(|member| format!("{PREFIX}{}", member.uuid));
         let members: Vec<&Member> = catalog.members().collect();
         let addresses =
@@ -463,6 +463,6 @@ impl Listeners {
 
         let ports =
             self.subscription_ports.open(&self.engine, influxdb, &settings.udp, places, before).into_iter();
-        ports.map(|port| port.map(|port| format!("{prefix}{port}")).unwrap_or_default()).collect()
+        ports.map(|port| port.map_or_default(|port| format!("{prefix}{port}"))).collect()
     }
 }

@@ -37,7 +37,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Detects senders that disappear without closing the connection.
 const KEEPALIVE: TcpKeepalive =
-    TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(15));
+    TcpKeepalive::new().with_time(Duration::from_mins(1)).with_interval(Duration::from_secs(15));
 
 /// A line-based input.
 pub struct Lines {

@@ -137,8 +137,7 @@ async fn a_subscription_has_a_token_for_its_database() {
 async fn subscriptions_are_renewed_on_request() {
     let Some(mut influxd) = Influxd::start() else { return };
     let dir = tempfile::tempdir().expect("a directory");
-    let rarely =
-        Subscriptions { interval: Duration::from_secs(3600), ..subscriptions("http", "127.0.0.1:1") };
+    let rarely = Subscriptions { interval: Duration::from_hours(1), ..subscriptions("http", "127.0.0.1:1") };
     let member = Member::open_with(dir.path(), with_influxdb(&influxd.url, Some(rarely))).await;
     until("the first check", || member.engine.influx_views()[0].answers == Some(true)).await;
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
@@ -235,7 +234,7 @@ async fn a_subscription_follows_the_members_between_regular_synchronizations() {
     let peers = test_engine::cluster::three();
     let open = async |number: usize, port: u16| {
         let address = format!("127.0.0.1:{port}");
-        let rarely = Subscriptions { interval: Duration::from_secs(3600), ..subscriptions("http", &address) };
+        let rarely = Subscriptions { interval: Duration::from_hours(1), ..subscriptions("http", &address) };
         let configure = |options: &mut Options| {
             test_engine::cluster::clustered(options, number, &peers);
             options.cluster.as_mut().expect("a cluster").bootstrap_expect = 2;

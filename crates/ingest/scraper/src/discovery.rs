@@ -235,6 +235,7 @@ mod tests {
     use super::{DiscovererError, NAME_BYTES_MAX, TARGETS_MAX, Wanted, add, fake, find};
     use config::Config;
     use config::tables::{Consul, Dns, Gce, Kubernetes, Marathon, Nerve, Triton};
+    use std::assert_matches;
 
     /// Responses of the services by path, as their documentation shows them.
     const RESPONSES: [(&str, &str); 9] = [
@@ -348,12 +349,10 @@ mod tests {
             ("", "", "discoverer-service"),
         ] {
             let refused = find(&config, service, id, Wanted::default()).err();
-            assert!(
-                matches!(refused, Some(DiscovererError::Invalid(error)) if error.to_string().contains(message)),
-                "{service}"
-            );
+            assert_matches!(refused, Some(DiscovererError::Invalid(error)) if error.to_string().contains(message),
+                "{service}");
         }
 
-        assert!(matches!(find(&config, "dns", "off", Wanted::default()), Err(DiscovererError::Disabled)));
+        assert_matches!(find(&config, "dns", "off", Wanted::default()), Err(DiscovererError::Disabled));
     }
 }

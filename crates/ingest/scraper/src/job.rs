@@ -153,7 +153,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         labels.push(("job".to_owned(), String::new()));
     }
 
-    let url = endpoint.url().map(String::from).unwrap_or_default();
+    let url = endpoint.url().map_or_default(String::from);
     let history = job.histories.of(TargetId::new(&job.section, &endpoint.tags, url));
 
     let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };

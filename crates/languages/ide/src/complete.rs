@@ -102,7 +102,7 @@ pub fn complete(text: &str, offset: usize, arriving: &[Measurement]) -> Completi
 
     let before = cursor.tokens.len().wrapping_sub(1);
     let items = if cursor.is_link(before) {
-        cursor.receiver(before).map(|receiver| members(&receiver, cursor.kind(before))).unwrap_or_default()
+        cursor.receiver(before).map_or_default(|receiver| members(&receiver, cursor.kind(before)))
     } else {
         words(text, &cursor)
     };

@@ -58,7 +58,7 @@ pub(crate) fn parse_float(text: &str) -> Result<f64, NotNumber> {
 
 /// Parses the part after `0x`, such as `1.8p3`. The exponent is compulsory.
 fn parse_hex_float(text: &str) -> Result<f64, NotNumber> {
-    let text = text.strip_prefix('_').unwrap_or(text);
+    let text = text.trim_prefix('_');
     let plain: Cow<'_, str> = if text.contains('_') { text.replace('_', "").into() } else { text.into() };
     let (digits, exponent) = plain.split_once(['p', 'P']).ok_or(NotNumber::Syntax)?;
     let exponent: i32 = exponent.parse().map_err(|_| NotNumber::Syntax)?;

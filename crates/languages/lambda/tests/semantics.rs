@@ -5,6 +5,7 @@ use crate::support::{Point, RunOptions, agree, compile, outcome};
 use jiff::tz::TimeZone;
 use lambda::{Binding, Env, FunctionSet, Lambda, Lookup, MatchCall, Scope, State};
 use model::{TagSet, Time, Value};
+use std::assert_matches;
 
 fn task(source: &str) -> Lambda {
     compile(source, FunctionSet::Task).unwrap_or_else(|error| panic!("{source}: {error}"))
@@ -151,7 +152,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
     let how = RunOptions { groups: &[0; 3], active: None, truth: false, as_series: false, env: &env };
     let counts = agree(&task("count() + int(\"x\" * 0.0)"), &points, how, &mut Binding::default());
     assert_eq!(counts[0], Some(Ok(Value::Int(1))));
-    assert!(matches!(&counts[1], Some(Err(text)) if text.contains("operator * for type string")));
+    assert_matches!(&counts[1], Some(Err(text)) if text.contains("operator * for type string"));
     assert_eq!(counts[2], Some(Ok(Value::Int(2))));
 
     // An error during evaluation does not undo what was already counted.
@@ -161,7 +162,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
         RunOptions { groups: &[0], ..how },
         &mut Binding::default(),
     );
-    assert!(matches!(&counts[0], Some(Err(_))));
+    assert_matches!(&counts[0], Some(Err(_)));
 }
 
 #[test]

@@ -95,7 +95,7 @@ mod tests {
         assert!(inputs.reads("errors", of_service("shop")) && inputs.reads("errors", |_| None));
         assert!(!inputs.reads("errors", of_service("mail")) && !inputs.reads("other", |_| None));
         assert!(inputs.reads("slo:burn", |_| None));
-        assert_eq!(inputs.longest_range, Duration::from_secs(300));
+        assert_eq!(inputs.longest_range, Duration::from_mins(5));
     }
 
     #[test]

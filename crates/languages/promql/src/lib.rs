@@ -230,7 +230,7 @@ mod tests {
             let text = |found: Comparison| {
                 format!("{} {} {}", found.value, found.operator.symbol(), found.threshold)
             };
-            assert_eq!(comparison(expr).map(text).unwrap_or_default(), expected, "{expr}");
+            assert_eq!(comparison(expr).map_or_default(text), expected, "{expr}");
         }
     }
 

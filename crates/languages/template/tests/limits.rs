@@ -3,6 +3,7 @@
 
 use crate::fixture;
 use proptest::prelude::*;
+use std::assert_matches;
 use template::{Error, Limits, Object, Template, Value};
 
 fn render(template: &Template) -> Result<String, Error> {
@@ -92,13 +93,13 @@ fn output_is_bounded() {
         "{{$x := \"0123456789\"}}{{range 1000}}{{$x = print $x $x}}{{end}}",
     ] {
         let error = render(&text(source).with_limits(limits)).expect_err("too large");
-        assert!(matches!(&error, Error::Limit { .. }), "{error}");
+        assert_matches!(&error, Error::Limit { .. }, "{error}");
         assert!(error.to_string().contains("1000 bytes"), "{error}");
     }
 
     // The fast path has the same limit and the same error.
     let flat = text(&format!("{}{{{{.Name}}}}", "x".repeat(1000))).with_limits(limits);
-    assert!(matches!(render(&flat), Err(Error::Limit { .. })));
+    assert_matches!(render(&flat), Err(Error::Limit { .. }));
 
     let fits = text(&"x".repeat(1000)).with_limits(limits);
     assert_eq!(render(&fits).expect("rendered").len(), 1000);
@@ -110,11 +111,11 @@ fn work_is_bounded() {
     assert!(error.to_string().contains("1000000 steps"), "{error}");
 
     let nested = "{{range 100000}}{{range 100000}}{{range 100000}}{{end}}{{end}}{{end}}";
-    assert!(matches!(render(&text(nested)), Err(Error::Limit { .. })));
+    assert_matches!(render(&text(nested)), Err(Error::Limit { .. }));
 
     // Reading a large variable copies it, which counts as work.
     let copies = "{{$x := printf \"%1000000d\" 1}}{{range 900000}}{{len $x}}{{end}}";
-    assert!(matches!(render(&text(copies)), Err(Error::Limit { .. })));
+    assert_matches!(render(&text(copies)), Err(Error::Limit { .. }));
 
     // The error text of an html template grows with each loop that it passes through.
     let loops = format!("<p \"{}", "{{range .List}}{{break}}{{end}}".repeat(30_000));
@@ -149,7 +150,7 @@ fn a_function_is_refused_before_it_amplifies_its_arguments() {
     let declaration = format!("{{{{$x := \"{}\"}}}}", "x".repeat(1 << 20));
     for function in ["print", "println", "html", "js", "urlquery", "printf \"\""] {
         let source = format!("{declaration}{{{{{function}{}}}}}", " $x".repeat(10_000));
-        assert!(matches!(render(&text(&source)), Err(Error::Limit { .. })), "{function}");
+        assert_matches!(render(&text(&source)), Err(Error::Limit { .. }), "{function}");
     }
 }
 
@@ -173,7 +174,7 @@ fn work_without_output_is_counted() {
             render(&text(&source).with_limits(limits))
         };
         assert!(!matches!(looped(1), Err(Error::Limit { .. })), "{action:.30}");
-        assert!(matches!(looped(30), Err(Error::Limit { .. })), "{action:.30}");
+        assert_matches!(looped(30), Err(Error::Limit { .. }), "{action:.30}");
     }
 }
 
@@ -205,7 +206,7 @@ fn ranges_of_every_integer_are_bounded() {
         "{{range $x := .Duration}}{{range $y := $.Duration}}{{$x}}{{$y}}{{end}}{{end}}",
     ] {
         let error = render(&text(source)).expect_err("too long");
-        assert!(matches!(error, Error::Limit { .. }), "{source}: {error}");
+        assert_matches!(error, Error::Limit { .. }, "{source}: {error}");
     }
 }
 
@@ -214,10 +215,10 @@ fn many_names_are_bounded() {
     // Finding a name among many costs more than one step.
     let defines: String = (0..5000).map(|n| format!("{{{{define \"t{n}\"}}}}{n}{{{{end}}}}")).collect();
     let source = format!("{defines}{{{{range 100000}}}}{{{{template \"t4999\"}}}}{{{{end}}}}");
-    assert!(matches!(render(&text(&source)), Err(Error::Limit { .. })));
+    assert_matches!(render(&text(&source)), Err(Error::Limit { .. }));
     let names: String = (0..5000).map(|n| format!("{{{{$v{n} := {n}}}}}")).collect();
     let source = format!("{names}{{{{range 100000}}}}{{{{$v0}}}}{{{{end}}}}");
-    assert!(matches!(render(&text(&source)), Err(Error::Limit { .. })));
+    assert_matches!(render(&text(&source)), Err(Error::Limit { .. }));
 }
 
 #[test]

@@ -8,8 +8,8 @@ pub(crate) const GAP: &str = "\n";
 pub(crate) fn from_token(text: &str) -> Comment {
     let lines = text.split('\n').map(str::trim).filter(|line| !line.is_empty());
     let lines = lines.map(|line| {
-        let line = line.strip_prefix("//").unwrap_or(line);
-        line.strip_prefix(' ').unwrap_or(line).to_owned()
+        let line = line.trim_prefix("//");
+        line.trim_prefix(' ').to_owned()
     });
     Comment { lines: lines.collect() }
 }

@@ -7,6 +7,7 @@ use engine::{InfluxClusters, Options};
 use influx::{Cluster, Credentials, Settings};
 use jobs::{FluxChange, FluxError, FluxFilter, NewFluxTask};
 use limits::MemoryBudget;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +97,7 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     until("another run", || influxdb.times().len() > before).await;
     assert_eq!(influxdb.times()[before], runs.scheduled / 1_000_000_000 + 1);
     member.jobs.delete_flux_task(task.id).await.expect("deleted");
-    assert!(matches!(member.jobs.flux_task(task.id).await, Err(FluxError::NoTask)));
+    assert_matches!(member.jobs.flux_task(task.id).await, Err(FluxError::NoTask));
     member.stop().await;
 }
 
@@ -144,7 +145,7 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
     jobs.cancel_flux_run(task.id, stuck.id).await.expect("canceled");
     assert_eq!(ended(&member, task.id, stuck.id).await.status, FluxStatus::Canceled);
     assert_eq!(ended(&member, task.id, next.id).await.status, FluxStatus::Success);
-    assert!(matches!(jobs.cancel_flux_run(task.id, stuck.id).await, Err(FluxError::NoRun)));
+    assert_matches!(jobs.cancel_flux_run(task.id, stuck.id).await, Err(FluxError::NoRun));
     let filter = FluxFilter { limit: 10, after_time: Some(1_000_000_000), ..FluxFilter::default() };
     let (runs, missing) = jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((runs.len(), missing), (3, None));
@@ -264,7 +265,7 @@ async fn older_runs_are_read_back_from_a_real_influxdb() {
     let oldest = FluxRun { member: None, ..runs[0].clone() };
     assert_eq!(found.last(), Some(&oldest));
     assert_eq!(jobs.flux_run(task.id, oldest.id).await.expect("the run"), oldest);
-    assert!(matches!(jobs.flux_run(task.id, 1).await, Err(FluxError::NoRun)));
+    assert_matches!(jobs.flux_run(task.id, 1).await, Err(FluxError::NoRun));
     member.stop().await;
 }
 

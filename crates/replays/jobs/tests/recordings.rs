@@ -293,7 +293,7 @@ async fn a_script_is_tried_before_it_is_saved() {
             "batch task",
         ),
         (script(80), TrialData::Recording("none".into()), "no recording exists"),
-        (script(80), TrialData::Last(Duration::from_secs(600)), "enable"),
+        (script(80), TrialData::Last(Duration::from_mins(10)), "enable"),
     ] {
         let error = member.try_script("t", &script, &data).await.expect_err("it cannot run");
         assert!(error.to_string().contains(part), "{error}");

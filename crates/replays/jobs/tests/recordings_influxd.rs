@@ -8,6 +8,7 @@ use influx::{Cluster, Settings, Write};
 use jobs::{NewReplay, Outcome, ReplayData};
 use recording::StreamWriter;
 use replay::EffectKind;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::Path;
@@ -166,7 +167,7 @@ async fn a_replay_writes_only_if_it_is_to_execute() {
     let failed = replay(&member, "t", recording(), true).await.report;
     assert_eq!(failed.counts[&EffectKind::InfluxDb], 3);
     let failures: Vec<_> = failed.failures.iter().collect();
-    assert!(matches!(&failures[..], [(why, 3)] if why.starts_with("influxdb_out")), "{failures:?}");
+    assert_matches!(&failures[..], [(why, 3)] if why.starts_with("influxdb_out"), "{failures:?}");
     member.stop().await;
 }
 

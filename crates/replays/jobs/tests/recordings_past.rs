@@ -11,7 +11,7 @@ use test_engine::Member;
 use test_support::until_async;
 use timeline::Difference;
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 const BY_HOST: &str = "stream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: TRUE)";
 

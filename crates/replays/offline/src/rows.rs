@@ -47,6 +47,7 @@ fn yaml(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, St
 mod tests {
     use super::*;
     use serde_json::json;
+    use std::assert_matches;
 
     fn csv(text: &str) -> Result<Value, String> {
         read(Path::new("t.CSV"), text, &mut Vec::new()).map(Value::from)
@@ -73,7 +74,7 @@ mod tests {
 
             assert_eq!(rows, Ok(json!({"a": {"channel": "#ops", "warn": 80}, "b": {"channel": "#db"}})));
             let expected = format!("line 3: the row \"b\" has the spreadsheet error {error} as \"warn\"");
-            assert!(matches!(&warnings[..], [warning] if warning.starts_with(&expected)), "{warnings:?}");
+            assert_matches!(&warnings[..], [warning] if warning.starts_with(&expected), "{warnings:?}");
         }
     }
 

@@ -154,7 +154,7 @@ impl Script {
 
     /// The databases and retention policies that the task reads.
     pub fn places(&self) -> Vec<(String, String)> {
-        let named = tick::parse(&self.text).map(|program| tick::dbrps(&program)).unwrap_or_default();
+        let named = tick::parse(&self.text).map_or_default(|program| tick::dbrps(&program));
         if !self.dbrps.is_empty() {
             return self.dbrps.clone();
         }

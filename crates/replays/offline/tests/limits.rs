@@ -9,7 +9,7 @@ fn run(dir: &Path, script: &str, file: &str) -> Outcome {
     fs::write(dir.join("a.tick"), script).expect("written");
     fs::write(dir.join("a_test.yaml"), format!("script: a.tick\n{file}")).expect("written");
     let mut suite = Suite::read(&dir.join("a_test.yaml")).unwrap_or_else(|error| panic!("{error}"));
-    suite.timeout = Duration::from_secs(60);
+    suite.timeout = Duration::from_mins(1);
     suite.run(&suite.cases[0], &mut Coverage::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 

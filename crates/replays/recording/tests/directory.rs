@@ -1,6 +1,7 @@
 //! The directory of recordings, with files that do not belong there.
 
 use recording::{Error, Kind, RecordingDirectory};
+use std::assert_matches;
 use std::fs;
 
 #[test]
@@ -23,10 +24,10 @@ fn lists_finds_and_removes() {
     assert_eq!(found, [("b".to_owned(), Kind::Batch, true), ("größe 1.2".to_owned(), Kind::Stream, true)]);
     assert_eq!(directory.find("b").unwrap().path, path.join("b.brpl"));
 
-    assert!(matches!(directory.record_stream("b"), Err(Error::Exists { .. })));
+    assert_matches!(directory.record_stream("b"), Err(Error::Exists { .. }));
     directory.remove("b").unwrap();
-    assert!(matches!(directory.find("b"), Err(Error::NotFound { .. })));
-    assert!(matches!(directory.remove("running"), Err(Error::NotFound { .. })));
+    assert_matches!(directory.find("b"), Err(Error::NotFound { .. }));
+    assert_matches!(directory.remove("running"), Err(Error::NotFound { .. }));
     running.finish().unwrap();
     directory.remove("running").unwrap();
 }
@@ -50,9 +51,9 @@ fn refuses_names_that_lead_elsewhere() {
     let directory = RecordingDirectory::open(place.path().join("replay")).unwrap();
     fs::write(place.path().join("a.srpl"), "").unwrap();
     for id in ["", "..", "../a", "/a", "x/../../a", "a\0", &"x".repeat(251)] {
-        assert!(matches!(directory.find(id), Err(Error::BadId { .. })), "{id}");
-        assert!(matches!(directory.remove(id), Err(Error::BadId { .. })), "{id}");
-        assert!(matches!(directory.record_stream(id), Err(Error::BadId { .. })), "{id}");
+        assert_matches!(directory.find(id), Err(Error::BadId { .. }), "{id}");
+        assert_matches!(directory.remove(id), Err(Error::BadId { .. }), "{id}");
+        assert_matches!(directory.record_stream(id), Err(Error::BadId { .. }), "{id}");
     }
 }
 
@@ -64,7 +65,7 @@ fn one_name_for_two_recordings() {
         fs::write(place.path().join(name), "").unwrap();
     }
     assert_eq!(directory.list().unwrap().len(), 2);
-    assert!(matches!(directory.find("a"), Err(Error::Ambiguous { .. })));
+    assert_matches!(directory.find("a"), Err(Error::Ambiguous { .. }));
 }
 
 #[test]
@@ -73,7 +74,7 @@ fn never_replaces_a_recording() {
     let directory = RecordingDirectory::open(place.path()).unwrap();
     let [first, second] = [(); 2].map(|()| directory.record_stream("a").unwrap());
     first.finish().unwrap();
-    assert!(matches!(second.finish(), Err(Error::Exists { .. })));
+    assert_matches!(second.finish(), Err(Error::Exists { .. }));
     assert_eq!(fs::read_dir(place.path()).unwrap().count(), 1);
 }
 

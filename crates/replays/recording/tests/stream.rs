@@ -3,6 +3,7 @@
 use crate::files;
 use proptest::prelude::*;
 use recording::{Error, StreamReader, StreamWriter};
+use std::assert_matches;
 use std::path::Path;
 
 type Point = (String, String, Vec<u8>);
@@ -72,7 +73,7 @@ fn refuses_points_that_would_not_round_trip() {
         ("db", &format!("cpu text=\"{}\" 1", "x".repeat(32 << 20))),
     ] {
         let refused = writer.write(database, "", line.as_bytes());
-        assert!(matches!(refused, Err(Error::BadPoint { .. })), "{database:?} {line:.30?}");
+        assert_matches!(refused, Err(Error::BadPoint { .. }), "{database:?} {line:.30?}");
     }
 
     assert_eq!(writer.finish().unwrap().points, 0);

@@ -14,6 +14,7 @@ use pipeline::task::{RestoredLevels, Task};
 use pipeline::{Server, Shard};
 use recording::{BatchHead, BatchPoint, BatchWriter, QueryReader, StreamReader, StreamWriter};
 use replay::{EffectKind, Error, Player, Recorder, Report, Times, World, play_batches, play_stream};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -326,7 +327,7 @@ fn a_replay_can_be_stopped() {
     let world = FakeWorld { patience: Some(1), ..FakeWorld::default() };
     let mut player = player(&task(CPU), world, false, Times::Recorded);
     let played = play_stream(StreamReader::open(&path).expect("it opens"), &mut player);
-    assert!(matches!(played, Err(Error::Stopped)), "{played:?}");
+    assert_matches!(played, Err(Error::Stopped));
 }
 
 #[test]
@@ -397,5 +398,5 @@ fn a_task_with_other_queries_is_refused() {
     BatchWriter::create(&path, 1).expect("a file").finish().expect("it is written");
     let mut player = player(&task(IDLE), FakeWorld::default(), false, Times::Recorded);
     let played = play_batches(QueryReader::open_all(&path).expect("it opens"), &mut player);
-    assert!(matches!(played, Err(Error::Queries { recorded: 1, wanted: 2 })), "{played:?}");
+    assert_matches!(played, Err(Error::Queries { recorded: 1, wanted: 2 }));
 }

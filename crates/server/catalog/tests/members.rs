@@ -5,6 +5,7 @@ use crate::common::cluster::{TASKS, bootstrap, join, member};
 use crate::common::{Member, handler, task};
 use catalog::{Catalog, Command, MemberStatus, Outcome, Rejection, Status, TaskPatch};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 /// The time in the expected messages: 2026-01-02T03:04:05Z.
@@ -113,7 +114,7 @@ fn invalid_commands_are_refused() {
 #[test]
 fn a_cluster_is_bootstrapped_once() {
     let mut cluster = three();
-    assert!(matches!(cluster.apply(&bootstrap(9, 4, "k4")), Ok(Outcome::Done)), "again is no error");
+    assert_matches!(cluster.apply(&bootstrap(9, 4, "k4")), Ok(Outcome::Done), "again is no error");
     assert_eq!(cluster.catalog.cluster().map(|cluster| (cluster.shards, cluster.founded)), Some((2, 10)));
     assert!(cluster.catalog.member(4).is_none(), "and does nothing");
     let other =
@@ -189,7 +190,7 @@ fn tasks_run_until_they_are_stopped_renamed_or_deleted() {
 
     for definition in [b"1", b"2"] {
         let result = cluster.apply(&start(definition, &["h"]));
-        assert!(matches!(result, Ok(Outcome::Started { revision }) if revision == cluster.index));
+        assert_matches!(result, Ok(Outcome::Started { revision }) if revision == cluster.index);
     }
     cluster.restart();
     let run = cluster.catalog.run("a").expect("it runs");

@@ -6,6 +6,7 @@ use catalog::{
 };
 use model::{Name, Time};
 use proptest::prelude::*;
+use std::assert_matches;
 
 const SCRIPTS: [&str; 2] = ["stream|from()", "stream|from()|log()"];
 
@@ -123,7 +124,7 @@ fn a_change_that_was_checked_with_something_else_is_refused() {
         member.apply(&command).expect("nothing is in its way");
         let before = content(&member.catalog);
         let refused = member.apply(&update).unwrap_err();
-        assert!(matches!(refused, Rejection::TemplateChanged(_) | Rejection::NoTemplate(_)), "{command:?}");
+        assert_matches!(refused, Rejection::TemplateChanged(_) | Rejection::NoTemplate(_), "{command:?}");
         assert_eq!(content(&member.catalog), before, "{command:?}");
     }
 }

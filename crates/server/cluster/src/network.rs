@@ -168,6 +168,6 @@ impl Network for Sockets {
     }
 
     fn server_stats(&self) -> ServerStats {
-        self.server.get().map(Server::stats).unwrap_or_default()
+        self.server.get().map_or_default(Server::stats)
     }
 }

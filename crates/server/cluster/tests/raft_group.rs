@@ -1,5 +1,6 @@
 //! Raft groups of one member.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
@@ -250,7 +251,7 @@ async fn a_log_from_before_raft_continues_as_a_group_of_one() {
 
     let group = home.start(3, &notes).await.unwrap();
     until(&group, Status::leads).await;
-    assert!(matches!(group.bootstrap(BTreeSet::from([ME])).await, Err(Error::AlreadyBootstrapped(3))));
+    assert_matches!(group.bootstrap(BTreeSet::from([ME])).await, Err(Error::AlreadyBootstrapped(3)));
 
     let (id, _) = group.propose(proposal("first")).await.unwrap();
     assert!(id.index > 49 && id.term > 1, "{id:?}");
@@ -259,7 +260,7 @@ async fn a_log_from_before_raft_continues_as_a_group_of_one() {
     group.stop().await;
     // A member that has lost its saved state must not start.
     *notes.saved.lock() = None;
-    assert!(matches!(home.start(3, &notes).await, Err(Error::Behind { group: 3, .. })));
+    assert_matches!(home.start(3, &notes).await, Err(Error::Behind { group: 3, .. }));
 
     raft::forget(&home.log, &home.state, 3).unwrap();
     let group = home.start(3, &notes).await.unwrap();
@@ -278,14 +279,14 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
 
     notes.broken.store(true, Ordering::Relaxed);
     let failed = group.propose(proposal("poison")).await;
-    assert!(matches!(failed, Err(ProposeError::Unknown(why)) if why.contains("out of order")));
+    assert_matches!(failed, Err(ProposeError::Unknown(why)) if why.contains("out of order"));
 
     let ended = tokio::time::timeout(LIMIT, async { while changes.next().await.is_some() {} });
     ended.await.expect("the end of the group is reported");
     let status = group.status();
     assert_eq!(status.role, Role::Stopped);
     assert!(status.fatal.is_some_and(|why| why.contains("the machine is out of order")));
-    assert!(matches!(group.snapshot_saved().await, Err(Error::Stopped { group: 1, .. })));
+    assert_matches!(group.snapshot_saved().await, Err(Error::Stopped { group: 1, .. }));
     assert!(other.propose(proposal("fine")).await.is_ok());
 
     other.stop().await;
@@ -299,9 +300,9 @@ async fn invalid_requests_are_refused() {
     let group = home.start(4, &notes).await.unwrap();
     let refused = group.propose(proposal("too early")).await;
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: None }));
-    assert!(matches!(group.read_index().await, Err(ProposeError::NotLeader { leader: None })));
-    assert!(matches!(group.hand_over(9, LIMIT).await, Err(Error::NotLeader { .. })));
-    assert!(matches!(group.bootstrap(BTreeSet::from([8, 9])).await, Err(Error::Refused(_))));
+    assert_matches!(group.read_index().await, Err(ProposeError::NotLeader { leader: None }));
+    assert_matches!(group.hand_over(9, LIMIT).await, Err(Error::NotLeader { .. }));
+    assert_matches!(group.bootstrap(BTreeSet::from([8, 9])).await, Err(Error::Refused(_)));
 
     group.bootstrap(BTreeSet::from([ME])).await.unwrap();
     until(&group, Status::leads).await;
@@ -313,15 +314,15 @@ async fn invalid_requests_are_refused() {
     group.snapshot_saved().await.unwrap();
     group.propose(proposal("fine")).await.unwrap();
     group.hand_over(ME, LIMIT).await.unwrap();
-    assert!(matches!(group.hand_over(9, LIMIT).await, Err(Error::Refused(_))));
-    assert!(matches!(group.remove_learner(ME).await, Err(Error::Refused(_))));
+    assert_matches!(group.hand_over(9, LIMIT).await, Err(Error::Refused(_)));
+    assert_matches!(group.remove_learner(ME).await, Err(Error::Refused(_)));
 
     group.remove_learner(77).await.unwrap();
     let silent = group.add_learner(77, Duration::from_millis(50)).await;
-    assert!(matches!(silent, Err(Error::Timeout { .. })), "{silent:?}");
+    assert_matches!(silent, Err(Error::Timeout { .. }));
     assert_eq!(group.status().learners, BTreeSet::from([77]));
-    assert!(matches!(group.set_voters(BTreeSet::from([ME, 78])).await, Err(Error::Refused(_))));
-    assert!(matches!(group.set_voters(BTreeSet::new()).await, Err(Error::Refused(_))));
+    assert_matches!(group.set_voters(BTreeSet::from([ME, 78])).await, Err(Error::Refused(_)));
+    assert_matches!(group.set_voters(BTreeSet::new()).await, Err(Error::Refused(_)));
 
     group.remove_learner(77).await.unwrap();
     until(&group, |status| status.learners.is_empty()).await;

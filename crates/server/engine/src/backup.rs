@@ -37,7 +37,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_MAX: usize = 4;
 
 /// Longest wait for a client that does not read.
-const CLIENT_TIMEOUT: Duration = Duration::from_secs(60);
+const CLIENT_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub struct Backup {
     /// Ends with an error if something is missing.

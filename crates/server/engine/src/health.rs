@@ -14,7 +14,7 @@ const FAILING_RECEIVERS_MAX: usize = 20;
 impl Engine {
     /// Whether this member accepts writes now.
     pub fn health(&self) -> Health {
-        let mut health = self.cluster.as_deref().map(|member| member.health()).unwrap_or_default();
+        let mut health = self.cluster.as_deref().map_or_default(|member| member.health());
         if self.cluster.is_none()
             && let Some(error) = self.disk_failure()
         {

@@ -15,7 +15,7 @@ impl Engine {
     pub fn subscription_query(&self) -> String {
         let (_, cluster_id) = self.identity();
         let query = |id: String| format!("?{SUBSCRIPTION_PARAMETER}={}", gofmt::url::escape_except(&id, "-"));
-        cluster_id.filter(|_| self.catalog().has_version_6()).map(query).unwrap_or_default()
+        cluster_id.filter(|_| self.catalog().has_version_6()).map_or_default(query)
     }
 
     /// Whether a write without a token comes from a subscription of this cluster. `parameter` is its [`SUBSCRIPTION_PARAMETER`].

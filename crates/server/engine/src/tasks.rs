@@ -118,7 +118,7 @@ impl Engine {
         // It continues from the levels of its previous run.
         self.last_run_ended(&task.id).await;
         let started = self.try_start(task, before).await.map(drop);
-        let error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        let error = started.as_ref().err().map_or_default(ToString::to_string);
         self.note_error(task, error).await?;
         started
     }

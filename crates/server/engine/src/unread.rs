@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 /// Interval between two warnings about the same database and reason.
-const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
+const WARNING_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Maximum databases that are counted separately.
 const DATABASES_MAX: usize = 1000;

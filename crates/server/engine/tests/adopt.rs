@@ -41,7 +41,7 @@ fn clustered(options: &mut Options) {
         tls: None,
         api_advertise: "127.0.0.1:0".into(),
         roles: Vec::new(),
-        replace_after: Duration::from_secs(300),
+        replace_after: Duration::from_mins(5),
         raft: cluster::raft::Timing::default(),
         network: None,
     });

@@ -3,6 +3,7 @@
 //! itself.
 
 use engine::WriteError;
+use std::assert_matches;
 use test_engine::Member;
 use test_engine::op::Op;
 
@@ -51,7 +52,7 @@ async fn a_full_disk_refuses_whole_writes_until_there_is_space() {
         assert!(taken < 1000, "the disk is never full");
     };
     assert!(taken > 10, "{refusal}");
-    assert!(matches!(&refusal, WriteError::Log(error) if error.is_retriable()), "{refusal:?}");
+    assert_matches!(&refusal, WriteError::Log(error) if error.is_retriable());
     assert!(refusal.to_string().contains("no space left"), "{refusal}");
     assert_eq!(counts(&member).await, vec![taken.to_string(); 8], "a refused write reaches no shard");
     // Smaller writes still fit for a while.

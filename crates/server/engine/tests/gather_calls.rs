@@ -13,6 +13,7 @@ use pipeline::endpoint::EndpointRow;
 use serde::{Deserialize, Serialize};
 use shard::crashes::Crash;
 use status::ClusterStatus;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use test_support::golden;
 
@@ -65,7 +66,7 @@ fn check<C: Call>(name: &str, fill: impl Fn(&mut GatherResponse, GatherResponse)
     let is_named = |request: &GatherRequest| format!("{request:?}").split([' ', '(']).next() == Some(name);
     let request =
         wire::encode(&golden::values::<GatherRequest>().into_iter().find(is_named).expect("a variant"));
-    assert!(matches!(C::ENVELOPE, Envelope::Gather { variant, .. } if variant == request[1]), "{name}");
+    assert_matches!(C::ENVELOPE, Envelope::Gather { variant, .. } if variant == request[1], "{name}");
     assert_eq!(encode_request(&decode_request::<C>(&request).unwrap()), request, "{name}");
 
     let mut response = GatherResponse::default();

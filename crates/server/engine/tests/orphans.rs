@@ -3,6 +3,7 @@
 use engine::TaskChange;
 use model::Level;
 use serde_json::json;
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 use test_engine::receivers::handler;
@@ -95,10 +96,8 @@ async fn expect_expiry(member: &Member, line: &str, topics: &[&str]) {
 
     for topic in topics {
         let firing = messages(member, topic, Level::Critical);
-        assert!(
-            matches!(&firing[..], [message] if message.ends_with("stays is CRITICAL")),
-            "{topic}: {firing:?}"
-        );
+        assert_matches!(&firing[..], [message] if message.ends_with("stays is CRITICAL"),
+            "{topic}: {firing:?}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tasks that do not keep up: writers wait and are then rejected, and all acknowledged writes are processed.
 
 use engine::{QueuedBytes, WriteError};
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -70,9 +71,7 @@ async fn a_writer_is_refused_when_nothing_moves() {
         assert!(taken < 100_000, "the queue has no end");
     };
 
-    assert!(
-        matches!(refusal, WriteError::Busy(waited, bytes) if waited == Duration::from_millis(100) && bytes >= QUEUE_BYTES)
-    );
+    assert_matches!(refusal, WriteError::Busy(waited, bytes) if waited == Duration::from_millis(100) && bytes >= QUEUE_BYTES);
     assert!(refusal.to_string().starts_with("timeout: tasks have been behind for 100ms"), "{refusal}");
     assert_eq!(member.engine.stats().writes_refused, 1);
 
@@ -158,7 +157,7 @@ async fn events_that_wait_hold_writers_up() {
     let only_events = || member.engine.waiting().points == 0 && member.engine.waiting().events > QUEUE_BYTES;
     until("the points to be events", only_events).await;
     let refused = member.try_write("m v=1 999\n").await;
-    assert!(matches!(refused, Err(WriteError::Busy(_, bytes)) if bytes > QUEUE_BYTES), "{refused:?}");
+    assert_matches!(refused, Err(WriteError::Busy(_, bytes)) if bytes > QUEUE_BYTES);
 
     held.release();
     assert!(counted(&member).await.contains(",200,1]"));
@@ -268,7 +267,7 @@ async fn a_stopped_engine_responds() {
     let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), test_engine::LIMIT).await;
     member.engine.stop(test_engine::LIMIT).await;
-    assert!(matches!(member.try_write("m v=1 1\n").await, Err(WriteError::Stopping)));
+    assert_matches!(member.try_write("m v=1 1\n").await, Err(WriteError::Stopping));
     let refused = member.try_define("u", SCRIPT).await.expect_err("it is stopping").to_string();
     assert_eq!(refused, "the server is stopping");
     assert_eq!(member.engine.endpoint("t", "n").await, Some((vec![], vec![])), "nothing hangs");

@@ -4,6 +4,7 @@ use catalog::{Dbrp, Status};
 use engine::SCRIPT_BYTES_MAX;
 use engine::{NewTask, TaskError};
 use futures::future::join_all;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -128,7 +129,7 @@ async fn many_checks_do_not_hold_up_a_definition() {
     for check in checks {
         // On a slow machine, the last checks time out in the queue.
         let checked = check.await.expect("no panic");
-        assert!(matches!(checked, Ok(_) | Err(TaskError::Unavailable(_))), "{checked:?}");
+        assert_matches!(checked, Ok(_) | Err(TaskError::Unavailable(_)));
     }
     member.stop().await;
 }

@@ -4,6 +4,7 @@ use engine::status::{Severity, Subject};
 use engine::{Options, WriteError};
 use limits::MemoryBudget;
 use serde_json::Value;
+use std::assert_matches;
 use std::time::Duration;
 use test_engine::{Member, until};
 use test_support::until_async;
@@ -130,7 +131,7 @@ async fn a_slow_member_without_quorum_returns_an_error() {
     }
     until("the loss of quorum", || members[0].engine.membership.lost().is_some()).await;
     let result = write_without_waiting(&members[0], "m square=1 2").await;
-    assert!(matches!(result, Err(WriteError::Unconfirmed(..))), "{result:?}");
+    assert_matches!(result, Err(WriteError::Unconfirmed(..)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

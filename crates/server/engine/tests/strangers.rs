@@ -7,6 +7,7 @@ use cluster::{Carrier, CarryError, Topic};
 use engine::ClusterOptions;
 use futures::StreamExt;
 use futures::stream;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use test_engine::{LIMIT, Member, until};
@@ -35,7 +36,7 @@ async fn member(dir: &std::path::Path) -> (Member, String) {
             tls: None,
             api_advertise: "127.88.0.1:0".into(),
             roles: Vec::new(),
-            replace_after: Duration::from_secs(300),
+            replace_after: Duration::from_mins(5),
             raft: cluster::raft::Timing::default(),
             network: None,
         });
@@ -81,6 +82,6 @@ async fn a_non_member_may_only_ask_to_join() {
 
     // This one gets as far as being read.
     let response = stranger.call(me, Topic { kind: kind::JOIN, group: 0 }, Bytes::new(), LIMIT).await;
-    assert!(matches!(&response, Err(CarryError::Refused(why)) if why.contains("is empty")), "{response:?}");
+    assert_matches!(&response, Err(CarryError::Refused(why)) if why.contains("is empty"));
     member.stop().await;
 }

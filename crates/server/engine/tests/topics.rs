@@ -171,7 +171,7 @@ async fn events_are_aggregated_across_a_restart() {
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
-    let long = Duration::from_secs(3600).as_nanos() as u64;
+    let long = Duration::from_hours(1).as_nanos() as u64;
     define(&member, "a", handler("g", "aggregate", json!({"id": "agg", "interval": long, "topic": "sum"})))
         .await;
     define(&member, "sum", log_to("h", &file)).await;

@@ -17,9 +17,9 @@ const GROWTH_ADVICE: &str =
     "if their groups come and go, let idle ones expire with from().groupTTL() or [farad] group-ttl";
 
 /// How long a refusal is reported.
-const REFUSAL_REPORTED_FOR: Duration = Duration::from_secs(300);
+const REFUSAL_REPORTED_FOR: Duration = Duration::from_mins(5);
 
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(600);
+const SAMPLE_INTERVAL: Duration = Duration::from_mins(10);
 
 /// A task is reported when its groups have never fallen, have risen this often, have doubled, and are at least `GROUPS_MIN`.
 const RISES_MIN: u32 = 6;

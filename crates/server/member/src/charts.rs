@@ -34,7 +34,7 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     let task =
         catalog.alerting().topics.latest(topic, id).and_then(|alert| host.router.task(&alert.source.task));
     Some(Chart {
-        unit_word: task.map(|task| task.graph.word_after(&title).to_owned()).unwrap_or_default(),
+        unit_word: task.map_or_default(|task| task.graph.word_after(&title).to_owned()),
         lines: vec![Line { name: title.clone(), points: trace.points() }],
         title,
         thresholds: trace.thresholds().map(|(level, value)| Threshold { level, value }).collect(),

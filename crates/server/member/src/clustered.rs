@@ -177,7 +177,7 @@ impl Member {
     ) -> Result<Arc<Member>, Error> {
         let me = host.replicated.me;
         let uuid = host.options.server.server_id.clone();
-        let cluster = host.catalog().cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
+        let cluster = host.catalog().cluster().map_or_default(|cluster| cluster.id.clone());
         let name = options.rpc_advertise.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
         let identity = Identity::new(me, name, cluster.clone());
         let clear_text = ClearText::default();

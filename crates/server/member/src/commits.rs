@@ -62,7 +62,7 @@ impl ChangedHandlers {
 
         let catalog = catalog.read();
         for name in &self.topics {
-            let handlers = catalog.topic(name).map(alerting::Topic::handlers).unwrap_or_default();
+            let handlers = catalog.topic(name).map_or_default(alerting::Topic::handlers);
             for handler in handlers.iter().filter(|handler| matches!(handler.role, Role::Deliver)) {
                 deliverer.redefine(name, &handler.spec);
             }

@@ -26,10 +26,10 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 const SERIES_MIN: u64 = 1024;
 
 /// Time within which nearly all live series are written.
-const WARM_UP: Duration = Duration::from_secs(600);
+const WARM_UP: Duration = Duration::from_mins(10);
 
 /// Minimum time until series are freed again at the memory limit, if that was futile the last time.
-const FUTILE_PAUSE: Duration = Duration::from_secs(60);
+const FUTILE_PAUSE: Duration = Duration::from_mins(1);
 
 /// Series that are remembered to detect whether freeing was futile.
 const SAMPLE_SIZE: usize = 32;

@@ -41,7 +41,7 @@ pub const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for a member to drain its queue and publish the events. The queue can hold ten seconds of work before writers
 /// block, so [`SETTLE_TIMEOUT`] is too short for a busy member.
-const PUBLISH_TIMEOUT: Duration = Duration::from_secs(60);
+const PUBLISH_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Longest wait for the deliveries that the previous owner of a topic has in flight.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -34,7 +34,7 @@ const RESPONSE_BACKOFF: Backoff = Backoff::millis(10, 500);
 const TAIL_BYTES_MAX: u64 = 64 << 20;
 
 /// A backfill counts as finished this long after its last write.
-const BACKFILL_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const BACKFILL_IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Resolves when a write is committed.
 pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;

@@ -20,7 +20,7 @@ use std::time::Duration;
 use store::DataDir;
 
 /// Thirty days: beyond any accidental clock skew, and beyond most forecasts.
-pub const FUTURE_LIMIT: Duration = Duration::from_secs(30 * 24 * 3600);
+pub const FUTURE_LIMIT: Duration = Duration::from_hours(720);
 
 #[derive(Debug)]
 pub struct Options {
@@ -223,7 +223,7 @@ impl Options {
             locality_tag: "auto".to_owned(),
             events_per_turn: 250,
             future_limit: FUTURE_LIMIT,
-            orphan_grace: Duration::from_secs(5 * 60),
+            orphan_grace: Duration::from_mins(5),
             default_retention_policy: String::new(),
             deadman: Default::default(),
             time_zone: shard::zone::local(),

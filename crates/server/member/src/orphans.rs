@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep, timeout};
 const BATCH_MAX: usize = 500;
 
 /// The time between two regular searches, if the grace period is zero. Otherwise it is the grace period.
-const PERIOD_WITHOUT_GRACE: Duration = Duration::from_secs(300);
+const PERIOD_WITHOUT_GRACE: Duration = Duration::from_mins(5);
 
 /// Shortest time between two searches.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -82,7 +82,7 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
         let applied = retry_until_applied(membership, command, "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
         // few inhibited alerts as triggered.
-        let held = applied.map(|applied| applied.inhibited).unwrap_or_default();
+        let held = applied.map_or_default(|applied| applied.inhibited);
         for RunEvent { event, superseded, .. } in held.iter().filter_map(|at| events.get(*at as usize)) {
             let task = host.router.task(&event.task);
             for _ in 0..=*superseded {

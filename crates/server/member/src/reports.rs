@@ -181,6 +181,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn one_command_per_delivery_with_successes_first() {
@@ -207,7 +208,7 @@ mod tests {
             panic!("{commands:?}")
         };
         assert_eq!(*ids, [second]);
-        assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == first));
-        assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == third));
+        assert_matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == first);
+        assert_matches!(dropped, Command::DropDelivery { id, .. } if *id == third);
     }
 }

@@ -53,7 +53,7 @@ impl RunningTasks {
     /// Adds, replaces or removes a task, and returns the previous one.
     fn replace(&mut self, id: &Name, task: Option<Arc<Task>>) -> Option<Arc<Task>> {
         let before = self.by_id.remove(id);
-        for (db, rp) in &before.as_deref().map(Task::inputs).unwrap_or_default() {
+        for (db, rp) in &before.as_deref().map_or_default(Task::inputs) {
             let Some(policies) = self.by_database.get_mut(db) else { continue };
             if policies.get_mut(rp).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
                 policies.remove(rp);

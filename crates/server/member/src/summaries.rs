@@ -216,7 +216,7 @@ struct Groups<'a> {
 /// The tag that a matcher tests.
 pub fn tag_of(matcher: &Matcher) -> String {
     let name = matcher.parts().0;
-    name.strip_prefix("tag:").unwrap_or(&name).to_owned()
+    name.trim_prefix("tag:").to_owned()
 }
 
 /// Each with the name of its tag.

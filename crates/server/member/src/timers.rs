@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// Time that clients get to renew their alerts after a restart, a pause, a loss of quorum or a change of owner.
-pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(300);
+pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_mins(5);
 
 /// More nanoseconds between two checks mean that the server was paused, or that its clock has stepped.
 const CHECK_GAP_MAX: Time = 10_000_000_000;

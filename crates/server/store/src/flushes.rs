@@ -12,7 +12,7 @@ const HUNG_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const RECENT_FLUSHES: usize = 5;
 
 /// An older flush says nothing about the disk's present speed.
-const RECENT_FOR: Duration = Duration::from_secs(120);
+const RECENT_FOR: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Default)]
 pub struct Flushes {

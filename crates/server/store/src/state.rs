@@ -376,6 +376,7 @@ fn translate(operation: &'static str, path: &Path, needed: u64, error: rocksdb::
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn put(state: &State, key: &str) -> Result<()> {
         let mut batch = Batch::new();
@@ -395,7 +396,7 @@ mod tests {
         state.scan(Family::Control, b"", during).unwrap();
 
         // A reader holds the old database open; the write is refused and not deadlocked.
-        assert!(matches!(refused, Some(Err(Error::DiskFull { .. }))));
+        assert_matches!(refused, Some(Err(Error::DiskFull { .. })));
 
         put(&state, "after").unwrap();
         assert!(!state.full.load(Ordering::SeqCst));

@@ -1,5 +1,6 @@
 //! The data directory: lock, layout version, what it accepts and what it refuses.
 
+use std::assert_matches;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -61,7 +62,7 @@ fn a_second_opening_names_the_process_that_holds_the_lock() {
     let dir = tempfile::tempdir().unwrap();
     let data = DataDir::open(dir.path()).unwrap();
     let refused = DataDir::open(dir.path()).unwrap_err();
-    assert!(matches!(refused, Error::Locked { pid: Some(pid), .. } if pid == std::process::id()));
+    assert_matches!(refused, Error::Locked { pid: Some(pid), .. } if pid == std::process::id());
     let text = refused.to_string();
     assert!(text.contains(&format!("process {}", std::process::id())), "{text}");
     assert!(text.contains("stop that process"), "{text}");
@@ -149,7 +150,7 @@ fn a_directory_with_a_conflicting_name_is_refused_and_unchanged() {
         let dir = tempfile::tempdir().unwrap();
         make(&dir.path().join(name));
         let refused = DataDir::open(dir.path()).unwrap_err();
-        assert!(matches!(&refused, Error::NotOurs { entry, .. } if entry == name), "{refused}");
+        assert_matches!(&refused, Error::NotOurs { entry, .. } if entry == name, "{refused}");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 }
@@ -159,7 +160,7 @@ fn a_file_in_place_of_the_directory_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("file");
     fs::write(&path, "").unwrap();
-    assert!(matches!(DataDir::open(&path), Err(Error::Io { .. })));
+    assert_matches!(DataDir::open(&path), Err(Error::Io { .. }));
 }
 
 #[test]

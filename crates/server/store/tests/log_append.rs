@@ -1,6 +1,7 @@
 //! The log without crashes: order, reading, reopening, purging, concurrent callers, flushing.
 
 use crate::support;
+use std::assert_matches;
 use std::sync::Arc;
 
 use crate::support::{append, check, entries, fill, open, open_with, payload, segments};
@@ -84,7 +85,7 @@ fn an_empty_call_writes_nothing_and_a_huge_one_is_refused() {
     let chunk = vec![0u8; 64 << 20];
     let parts = vec![chunk.as_slice(); 17];
     let result = log.append(&[Record { group: 1, index: 1, kind: 0, parts: &parts }]);
-    assert!(matches!(result, Err(Error::TooLarge { .. })), "{result:?}");
+    assert_matches!(result, Err(Error::TooLarge { .. }));
 }
 
 #[test]
@@ -115,7 +116,7 @@ fn a_purge_frees_segments_and_is_remembered() {
     assert!(log.stats().segments < before, "{:?}", log.stats());
 
     log.purge(1, 3).unwrap();
-    assert!(matches!(log.read(1, 195..200).next(), Some(Err(Error::Purged { first: 196, .. }))));
+    assert_matches!(log.read(1, 195..200).next(), Some(Err(Error::Purged { first: 196, .. })));
 
     check(&log, 1, 196..=200, 200);
     log.purge(1, 300).unwrap();
@@ -129,7 +130,7 @@ fn a_purge_frees_segments_and_is_remembered() {
     assert_eq!(log.last_index(1), None);
 
     check(&log, 2, 1..=1, 10);
-    assert!(matches!(log.read(1, 300..301).next(), Some(Err(Error::Purged { first: 301, .. }))));
+    assert_matches!(log.read(1, 300..301).next(), Some(Err(Error::Purged { first: 301, .. })));
     append(&log, 1, 301, b"next").unwrap();
 }
 
@@ -158,7 +159,7 @@ fn purged_entries_can_be_read_while_their_segments_stay() {
     assert_eq!(read(&log, 450), expected(450..=500));
 
     check(&log, 1, 496..=500, 200);
-    assert!(matches!(log.read(1, 495..500).next(), Some(Err(Error::Purged { first: 496, .. }))));
+    assert_matches!(log.read(1, 495..500).next(), Some(Err(Error::Purged { first: 496, .. })));
 
     drop(log);
     // The next one may have been made already.

@@ -1,6 +1,7 @@
 //! The log after crashes and damage: nothing that was written is lost, nothing is invented, and
 //! damage is reported instead of being cut away.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -189,11 +190,11 @@ fn a_hole_is_damage_unless_a_power_cut_explains_it() {
 
     // Flushed: damage in any case. Entry 12 was written after the flush and records it.
     for restarted in [false, true] {
-        assert!(matches!(crash(5, restarted), Err(Error::Corrupt { offset: 488, .. })));
+        assert_matches!(crash(5, restarted), Err(Error::Corrupt { offset: 488, .. }));
     }
 
     // Not flushed: a restart of the machine explains the hole, the death of the process does not.
-    assert!(matches!(crash(15, false), Err(Error::Corrupt { .. })));
+    assert_matches!(crash(15, false), Err(Error::Corrupt { .. }));
     assert_eq!(crash(15, true).unwrap(), (Some(14), true));
 
     // The last entry may be torn in either case.
@@ -237,7 +238,7 @@ fn a_hole_in_an_earlier_unflushed_segment_cuts_the_later_ones() {
     fs::write(&paths[1], &bytes).unwrap();
 
     let refused = Log::open(copied.path(), options(4096));
-    assert!(matches!(refused, Err(Error::Corrupt { path, .. }) if path == paths[1]));
+    assert_matches!(refused, Err(Error::Corrupt { path, .. }) if path == paths[1]);
 
     pretend_restart(copied.path());
     let (log, recovery) = open_with(copied.path(), 4096);
@@ -261,7 +262,7 @@ fn a_missing_segment_is_named() {
     let missing = segments(dir.path()).swap_remove(1);
     fs::remove_file(&missing).unwrap();
     let opened = Log::open(dir.path(), options(4096));
-    assert!(matches!(opened, Err(Error::Corrupt { path, .. }) if path == missing));
+    assert_matches!(opened, Err(Error::Corrupt { path, .. }) if path == missing);
 }
 
 #[test]
@@ -303,5 +304,5 @@ fn another_version_of_the_format_is_refused() {
     fs::write(&path, bytes).unwrap();
 
     let refused = Log::open(dir.path(), options(4096));
-    assert!(matches!(refused, Err(Error::Version { found, wanted: 1, .. }) if found == "2"));
+    assert_matches!(refused, Err(Error::Version { found, wanted: 1, .. }) if found == "2");
 }

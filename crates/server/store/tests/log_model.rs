@@ -2,6 +2,7 @@
 //! and reopenings gives the same result in both.
 
 use crate::support;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -129,7 +130,7 @@ fn run(steps: &[Step]) {
                 let record = Record { group: *group, index: known.next() + 1, kind: 0, parts: &[] };
                 if !known.entries.is_empty() {
                     let refused = log.append(&[record]);
-                    assert!(matches!(refused, Err(Error::OutOfOrder { .. })));
+                    assert_matches!(refused, Err(Error::OutOfOrder { .. }));
                 }
             }
             Step::Purge { group, back } => {

@@ -1,5 +1,6 @@
 //! RocksDB behind its few operations.
 
+use std::assert_matches;
 use std::ops::ControlFlow;
 
 use proptest::prelude::*;
@@ -89,7 +90,7 @@ fn a_simulated_power_failure_loses_unflushed_writes() {
 fn an_open_state_is_locked() {
     let dir = tempfile::tempdir().unwrap();
     let _state = State::open(dir.path()).unwrap();
-    assert!(matches!(State::open(dir.path()).map(drop), Err(Error::Locked { .. })));
+    assert_matches!(State::open(dir.path()).map(drop), Err(Error::Locked { .. }));
 }
 
 #[test]
@@ -102,7 +103,7 @@ fn damaged_files_are_reported_as_damage() {
     drop(state);
     std::fs::write(dir.path().join("CURRENT"), "MANIFEST-nonsense").unwrap();
     let refused = State::open(dir.path()).map(drop).unwrap_err();
-    assert!(matches!(refused, Error::Corrupt { .. }), "{refused}");
+    assert_matches!(refused, Error::Corrupt { .. }, "{refused}");
 }
 
 proptest! {

@@ -150,7 +150,7 @@ impl Credentials {
         let credentials = read(self.variable("AWS_SHARED_CREDENTIALS_FILE"), "credentials");
         let config = read(self.variable("AWS_CONFIG_FILE"), "config").unwrap_or_default();
         let Some(profile) = Profile::find(name, credentials.as_deref().unwrap_or_default(), &config) else {
-            let cause = credentials.err().map(|why| format!(": {why}")).unwrap_or_default();
+            let cause = credentials.err().map_or_default(|why| format!(": {why}"));
             return Err(format!("there is no profile {name:?}{cause}"));
         };
 

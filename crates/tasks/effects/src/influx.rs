@@ -28,7 +28,7 @@ const PART_BYTES: usize = 4 << 20;
 const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 
 /// Upper bound on a `Retry-After` delay from InfluxDB.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+const RETRY_AFTER_MAX: Duration = Duration::from_mins(5);
 
 const PING_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -12,9 +12,9 @@ use std::time::{Duration, Instant, SystemTime};
 /// How long a URL that failed is tried only after all others.
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
 /// Without a configured timeout, a query fails only when InfluxDB sends nothing for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(300);
+const SILENCE_MAX: Duration = Duration::from_mins(5);
 /// Limit for everything but queries without a timeout in the settings.
-const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
+const REQUEST_TIME_MAX: Duration = Duration::from_mins(1);
 
 /// The request settings of an `[[influxdb]]` section.
 #[derive(Clone, Default)]

@@ -8,7 +8,7 @@ use ring::hmac;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How long a signed token is valid. The clocks of both machines may differ by as much.
-const VALID: Duration = Duration::from_secs(600);
+const VALID: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub enum Credentials {

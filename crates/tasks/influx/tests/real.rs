@@ -3,6 +3,7 @@
 use crate::support::{cluster, gzip, response, serve};
 use influx::{Cluster, Error, Series, SubscriptionSpec, Write};
 use model::{TagSet, Value};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use test_support::influxd::Influxd;
 use test_support::until_async;
@@ -52,7 +53,7 @@ async fn refusals_are_understood() {
     let to = Write { database: name, retention_policy: "r p", ..Write::default() };
     cluster.write(to, gzip("m v=1 1")).await.expect("written");
     let conflict = cluster.write(to, gzip("m v=\"x\" 1\nn v=1 1\nm v=2 2")).await;
-    assert!(matches!(conflict, Err(Error::Refused { status: 400, dropped: Some(1), .. })), "{conflict:?}");
+    assert_matches!(conflict, Err(Error::Refused { status: 400, dropped: Some(1), .. }));
 
     for (to, expected) in [
         (Write { database: "none", ..to }, "database not found"),

@@ -3,6 +3,7 @@
 use crate::support::{cluster, gzip, response, serve, settings};
 use flate2::read::GzDecoder;
 use influx::{Cluster, Credentials, Error, Flux, Settings, Write};
+use std::assert_matches;
 use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -208,7 +209,7 @@ async fn slow_responses_time_out() {
     let (silent, _) = serve("", true);
     let error =
         Cluster::new(with_timeout(&silent)).expect("valid settings").ping().await.expect_err("no response");
-    assert!(matches!(error, Error::TimedOut { .. }), "{error}");
+    assert_matches!(error, Error::TimedOut { .. }, "{error}");
 
     let (slow, _) = serve(&response("200 OK", "", "", 1 << 30), true);
     let cluster = Cluster::new(with_timeout(&slow)).expect("valid settings");

@@ -266,5 +266,5 @@ pub(crate) fn same_name(written: &str, name: &str) -> bool {
 /// Go's exported spelling of a name.
 pub fn upper_first(name: &str) -> String {
     let mut chars = name.chars();
-    chars.next().map(|first| first.to_uppercase().chain(chars).collect()).unwrap_or_default()
+    chars.next().map_or_default(|first| first.to_uppercase().chain(chars).collect())
 }

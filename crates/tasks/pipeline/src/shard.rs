@@ -400,7 +400,7 @@ impl Shard {
         let running = &self.tasks[self.position(task)?];
         let operator = running.task.operators.get(node)?.as_ref()?;
         let states = running.states.get(node).and_then(Option::as_deref);
-        Some(states.map(|states| operator.node.show(states, self.number)).unwrap_or_default())
+        Some(states.map_or_default(|states| operator.node.show(states, self.number)))
     }
 
     /// The tasks of this shard that have stopped working.

@@ -91,7 +91,7 @@ impl<S> States<S> {
     }
 
     pub(crate) fn take_binding(&mut self, slot: usize) -> Binding {
-        self.bindings.get_mut(slot).map(std::mem::take).unwrap_or_default()
+        self.bindings.get_mut(slot).map_or_default(std::mem::take)
     }
 
     pub(crate) fn clear_bindings(&mut self) {

@@ -25,7 +25,7 @@ use store::Marks;
 use tokio::sync::Semaphore;
 
 /// Only some checkpoints have the summaries, which would otherwise add to the bytes of every alert.
-const SUMMARIES_INTERVAL: Duration = Duration::from_secs(300);
+const SUMMARIES_INTERVAL: Duration = Duration::from_mins(5);
 
 /// A larger entry runs in parts of this many points, and publishes the events of each part. All events of a large write
 /// could need more memory than a small server has.

@@ -11,7 +11,7 @@ const LOG_PER_CHECKPOINT: usize = 2;
 
 /// Changes are saved after at most this many intervals, or after `AGE_MAX`.
 const INTERVALS_MAX: u32 = 30;
-const AGE_MAX: Duration = Duration::from_secs(300);
+const AGE_MAX: Duration = Duration::from_mins(5);
 
 /// The time in which a worker should be able to replay all its shards.
 const REPLAY_TIME_MAX: Duration = Duration::from_secs(1);

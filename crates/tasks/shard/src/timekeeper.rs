@@ -196,6 +196,7 @@ impl Timekeeper {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const SECOND: i64 = 1_000_000_000;
     const START: Time = 100_000 * SECOND;
@@ -235,7 +236,7 @@ mod tests {
             keeper.note_available(now.instant);
 
             let entry = keeper.next_entry(now, START, Occasion::Poll).expect("an entry");
-            assert!(matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed));
+            assert_matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed);
             keeper.note_refused(&entry);
         }
     }

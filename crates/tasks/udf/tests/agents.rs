@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use model::{Kind, Name, TagSet, Value};
+use std::assert_matches;
 use std::time::Duration;
 use udf::{Agent, Begin, Data, EdgeKind, End, Error, Function, Init, Input, Output, Point, info};
 
 /// Long enough for every machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An agent of `agent.py`. `None` if there is no Python, so the test is skipped.
 fn function(arguments: &[&str]) -> Option<Function> {
@@ -151,10 +152,7 @@ async fn the_state_of_an_agent_outlives_it() {
     assert_eq!(counted(&rest(&mut agent).await), [Value::Int(7)]);
 
     let refused = Agent::start(&mirror, &Init::default(), Some(Bytes::new())).await.map(|_| ());
-    assert!(
-        matches!(&refused, Err(Error::NotRestored(why)) if why == "a mirror has no state"),
-        "{refused:?}"
-    );
+    assert_matches!(&refused, Err(Error::NotRestored(why)) if why == "a mirror has no state");
 }
 
 /// The agent of `docs/manual/rules/user-defined-functions.md`, with something in place of Kapacitor's library.
@@ -176,7 +174,7 @@ async fn the_example_of_the_manual_works() {
     let options = |size| vec![field.clone(), ("size".to_owned(), vec![Value::Int(size)])];
     let init = |size| Init { options: options(size), ..Init::default() };
     let refused = Agent::start(&function, &init(0), None).await.map(|_| ());
-    assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains(".size(")), "{refused:?}");
+    assert_matches!(&refused, Err(Error::Refused(why)) if why.contains(".size("));
 
     let idle = |idle: f64| {
         let Data::Point(mut point) = point(1) else { unreachable!("it is a point") };

@@ -1,5 +1,6 @@
 //! Agents that fail in every way. Each is an error that says why, and leaves no process behind.
 
+use std::assert_matches;
 use std::time::Duration;
 use test_support::until;
 use tokio::task::JoinSet;
@@ -43,7 +44,7 @@ async fn failure(function: &Function) -> Error {
             Err(error) => break error,
         }
     };
-    assert!(matches!(agent.next().await, Ok(None)), "an error is reported once");
+    assert_matches!(agent.next().await, Ok(None), "an error is reported once");
 
     sender.await.expect("nobody waits for an agent that has failed");
     error
@@ -66,7 +67,7 @@ async fn all_gone(mark: &str) {
 async fn every_failure_has_a_reason() {
     let short = Duration::from_millis(500);
     let middle = Duration::from_secs(5);
-    let long = Duration::from_secs(60);
+    let long = Duration::from_mins(1);
     let cases = [
         (
             "exits",
@@ -155,7 +156,7 @@ async fn an_agent_that_does_not_end_is_killed_with_its_children() {
     let (agent, input) = Agent::start(&agent, &Init::default(), None).await.expect("it starts");
     drop(input);
     let error = agent.stop().await.expect_err("it ignores the end of its input");
-    assert!(matches!(error, Error::Killed(_)), "{error}");
+    assert_matches!(error, Error::Killed(_), "{error}");
     all_gone(mark).await;
 }
 
@@ -164,7 +165,7 @@ async fn a_flood_of_output_waits_until_it_is_read() {
     let mark = "floods";
     // The new line that `yes` writes is the name of the point.
     let script = format!("{START} exec yes \"$(printf '\\6\\212\\1\\3\\22\\1')\"");
-    let agent = function(&script, Duration::from_secs(60), mark);
+    let agent = function(&script, Duration::from_mins(1), mark);
     let (mut agent, input) = Agent::start(&agent, &Init::default(), None).await.expect("it starts");
     for _ in 0..100_000 {
         assert!(agent.next().await.expect("points").is_some());

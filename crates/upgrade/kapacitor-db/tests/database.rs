@@ -4,6 +4,7 @@ use kapacitor_db::Error;
 use kapacitor_db::bolt::Bolt;
 use kapacitor_db::objects::{self, Object};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::fs::File;
 use test_support::kapacitor_db as writer;
 use test_support::kapacitor_db::{CRITICAL, FLUX, PAGE_BYTES};
@@ -91,13 +92,13 @@ fn the_layout_does_not_matter() {
 #[test]
 fn other_files_are_refused() {
     for bytes in [&b""[..], b"no database", &[0; 3 * PAGE_BYTES]] {
-        assert!(matches!(objects(bytes).1, Err(Error::Damaged(_))));
+        assert_matches!(objects(bytes).1, Err(Error::Damaged(_)));
     }
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(file.path(), example(false, 100)).expect("written");
     let kapacitor = File::open(file.path()).expect("a file");
     kapacitor.try_lock().expect("a lock");
-    assert!(matches!(Bolt::open(file.path()), Err(Error::InUse)));
+    assert_matches!(Bolt::open(file.path()), Err(Error::InUse));
 }
 
 #[test]
@@ -114,7 +115,7 @@ fn page_cycles_are_detected() {
     }
 
     assert!(changed > 0);
-    assert!(matches!(objects(&bytes).1, Err(Error::Damaged("its pages go in a circle"))));
+    assert_matches!(objects(&bytes).1, Err(Error::Damaged("its pages go in a circle")));
 }
 
 proptest::proptest! {

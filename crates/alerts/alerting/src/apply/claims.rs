@@ -16,7 +16,7 @@ impl Alerting {
     /// Gives an alert of a stopped task to the node that has continued from its level, and may never repeat it.
     pub(super) fn inherit(&mut self, event: &Event) {
         let id = Name::from(event.state.id.as_str());
-        let known = event.topics.last().map(|topic| self.topics.with_id(topic, &id)).unwrap_or_default();
+        let known = event.topics.last().map_or_default(|topic| self.topics.with_id(topic, &id));
         let left =
             known.iter().rfind(|alert| alert.is_firing() && self.scripts.is_stopped(&alert.source.task));
         let Some(old) = left.map(|alert| alert.source.clone()) else { return };

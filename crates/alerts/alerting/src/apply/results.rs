@@ -259,7 +259,7 @@ impl Alerting {
         self.log.edit(key, |entry| {
             let mut listing = changed.clone();
             listing.incident.merge(entry.incident());
-            listing.include(entry.listing.take().map(|older| older.alerts).unwrap_or_default());
+            listing.include(entry.listing.take().map_or_default(|older| older.alerts));
             listing.alerts.retain(|(_, listed)| listed.alert.ends.is_none());
             entry.listing = Some(Box::new(listing));
         });

@@ -149,7 +149,7 @@ impl Alerting {
             let labels = alert.routed_labels(self.severities());
             let listed =
                 (alert.fingerprint(&labels), listed(&AlertKey::new(topic, id, &alert), &alert, labels));
-            let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();
+            let groups = self.tree.as_ref().map_or_default(|tree| tree.groups_of(&alert));
             for ((receiver, name), group) in groups {
                 for key in self.log.keys(&receiver, &name) {
                     self.log.edit(&key, |entry| {

@@ -39,7 +39,7 @@ impl Alerting {
 
     /// Whether the receiver of a notification that was in flight got another level before its attempt had `ended`.
     pub fn is_superseded(&self, key: &GroupKey, content: &Content, ended: Time) -> bool {
-        let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
+        let (level, at) = self.log.get(key).sent.map_or_default(|sent| (sent.level, sent.at));
         level != content.level && at <= ended && !self.has_queued(key)
     }
 

@@ -120,7 +120,7 @@ impl<'a> Group<'a> {
 
     /// Replaces the main text in the fallback, or if its template fails.
     pub fn plain_message(&self) -> MarkedText {
-        let link = self.page().map(|url| format!("\n{LABEL}: {url}")).unwrap_or_default();
+        let link = self.page().map_or_default(|url| format!("\n{LABEL}: {url}"));
         MarkedText::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
     }
 

@@ -24,7 +24,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
     let seconds = |key, default: Option<u64>| {
         let seconds = s.duration(key).map(|duration| duration.as_secs()).or(default);
-        Setting::fixed(seconds.map(|seconds| seconds.to_string()).unwrap_or_default())
+        Setting::fixed(seconds.map_or_default(|seconds| seconds.to_string()))
     };
     let flag = |is_on: bool| Setting::fixed(if is_on { "1" } else { "" }.to_owned());
 

@@ -19,7 +19,7 @@ const FAILED: &str = "failed to write message to kafka";
 const TIMEOUT: Duration = Duration::from_secs(10);
 const MESSAGES_MAX: usize = 100;
 /// A topic may get more partitions.
-const PARTITIONS_AGE_MAX: Duration = Duration::from_secs(300);
+const PARTITIONS_AGE_MAX: Duration = Duration::from_mins(5);
 
 /// By id.
 #[derive(Clone, Debug, Default)]

@@ -132,7 +132,7 @@ pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
         return (Ok(()), retry);
     }
 
-    let available = shared.peers.get().map(|peers| peers.available()).unwrap_or_default();
+    let available = shared.peers.get().map_or_default(|peers| peers.available());
     let (via, connect_timeout) = failover.lock().choose(&available);
 
     let started = Instant::now();

@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// its deliveries strictly one after the other, as Kapacitor does.
 const BACKLOG_PER_ATTEMPT: usize = 64;
 /// The longest wait for a next attempt.
-const WAIT_MAX: Duration = Duration::from_secs(2 * 3600);
+const WAIT_MAX: Duration = Duration::from_hours(2);
 /// The longest error text that is reported, in bytes.
 const ERROR_BYTES_MAX: usize = 1024;
 

@@ -61,7 +61,7 @@ pub(super) static KIND: HandlerKind = HandlerKind {
     build,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+const TIMEOUT: Duration = Duration::from_hours(24);
 
 fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
     let section = services.config.alerta.clone();

@@ -62,7 +62,7 @@ struct Exec {
 
 impl ReceiverClient for Exec {
     fn limits(&self) -> Limits {
-        Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: Some(ATTEMPTS_MAX) }
+        Limits { timeout: Duration::from_mins(1), concurrency_max: 4, attempts_max: Some(ATTEMPTS_MAX) }
     }
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {

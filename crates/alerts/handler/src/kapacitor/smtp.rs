@@ -64,7 +64,7 @@ fn build(options: &CheckedOptions<'_>, services: &Services) -> BuildResult {
 fn content(event: &Event, is_plain: bool, page: Option<String>) -> Mail {
     let subject = summary(&event.state, usize::MAX);
     if is_plain {
-        let link = page.map(|url| format!("\n\n{LABEL}: {url}")).unwrap_or_default();
+        let link = page.map_or_default(|url| format!("\n\n{LABEL}: {url}"));
         return Mail {
             subject,
             text: Some(with_labels(event, &event.state.message) + &link),

@@ -72,7 +72,7 @@ impl ReceiverClient for Sns {
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         let event = &delivery.event;
         let state = &delivery.event.state;
-        let runbook = event.runbook().map(|url| format!("\nRunbook: {url}")).unwrap_or_default();
+        let runbook = event.runbook().map_or_default(|url| format!("\nRunbook: {url}"));
         let (_, chars_max) = sns::kind_of(&self.target);
         let mut attributes = self.attributes.clone();
         attributes.entry("level".to_owned()).or_insert_with(|| state.level.name().to_owned());

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Servers lock accounts after many failed logins.
-const LOGIN_RETRY: Duration = Duration::from_secs(60);
+const LOGIN_RETRY: Duration = Duration::from_mins(1);
 
 pub(super) struct Connector {
     pub server: Server,

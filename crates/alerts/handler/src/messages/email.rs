@@ -62,7 +62,7 @@ struct Email {
 
 impl ReceiverClient for Email {
     fn limits(&self) -> Limits {
-        Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: None }
+        Limits { timeout: Duration::from_mins(1), concurrency_max: 4, attempts_max: None }
     }
 
     fn destination(&self) -> Option<&Arc<Destination>> {

@@ -9,7 +9,7 @@ pub(crate) const MESSAGE_CHARS_MAX: usize = 1024;
 /// Pushover blocks addresses that retry sooner or cause many errors.
 const ERROR_PAUSE: Duration = Duration::from_secs(5);
 /// 429 means that the monthly quota is used up.
-const QUOTA_PAUSE: Duration = Duration::from_secs(300);
+const QUOTA_PAUSE: Duration = Duration::from_mins(5);
 
 payload! {
     struct Message {

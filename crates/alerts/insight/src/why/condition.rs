@@ -152,7 +152,7 @@ fn below_threshold(case: &Case<'_>, readings: &Readings, title: &str, condition:
     let value = number(peak.value);
     let verb = if readings.is_falling { "fell to" } else { "peaked at" };
     let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);
-    let current = current.map(|now| format!(" The threshold is now {}.", number(now))).unwrap_or_default();
+    let current = current.map_or_default(|now| format!(" The threshold is now {}.", number(now)));
 
     let text = |time: &str| match peak.threshold {
         Some(threshold) if excess(readings, peak.value, peak.threshold) <= 0.0 => {
@@ -178,7 +178,7 @@ fn below_threshold(case: &Case<'_>, readings: &Readings, title: &str, condition:
 fn never_held(case: &Case<'_>, node: usize, condition: &str) -> Step {
     let reasons = case.view.stats(case.task, node).reasons();
     let error = reasons.iter().max_by_key(|reason| reason.at).map(|reason| &reason.last);
-    let remark = error.map(|error| format!(" On some points it fails: {error}.")).unwrap_or_default();
+    let remark = error.map_or_default(|error| format!(" On some points it fails: {error}."));
     step(
         Stage::Condition,
         Some(Stop::BelowThreshold),

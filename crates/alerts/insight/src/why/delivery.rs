@@ -269,8 +269,7 @@ impl<'a> Records<'a> {
 
     fn no_receiver(&self, alert: &Alert) -> String {
         let topic = &alert.source.topic;
-        let groups =
-            self.alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
+        let groups = self.alerting.tree_of(topic, alert).map_or_default(|tree| tree.groups_of(alert));
         match groups.first().and_then(|((receiver, _), _)| ReceiverKind::of(receiver).routed_name()) {
             Some(receiver) => {
                 format!("Its route leads to the receiver {receiver}, which has no integrations.")

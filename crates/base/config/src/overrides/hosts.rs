@@ -125,7 +125,7 @@ impl Transition<'_> {
 impl Config {
     /// The hosts that an element of a section sends to. The element of a section that is not a list has an empty name.
     pub fn hosts(&self, section: &str, element: &str) -> Hosts {
-        self.element(section, element).map(|table| self.hosts_of(table)).unwrap_or_default()
+        self.element(section, element).map_or_default(|table| self.hosts_of(table))
     }
 
     fn element(&self, section: &str, name: &str) -> Option<&dyn Table> {

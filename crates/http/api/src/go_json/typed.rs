@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn errors_name_the_member() {
         fn error<T: DeserializeOwned>(body: &Value) -> String {
-            parse::<T>(body).err().map(|error| error.to_string()).unwrap_or_default()
+            parse::<T>(body).err().map_or_default(|error| error.to_string())
         }
 
         for (found, expected) in [

@@ -217,13 +217,11 @@ pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
         | Definition::Rules(_)
         | Definition::Silence(_)
         | Definition::Table(_) => Vec::new(),
-        Definition::Task(id) => {
-            engine.running_task(id).map(|task| engine.task_warnings(&task)).unwrap_or_default()
-        }
+        Definition::Task(id) => engine.running_task(id).map_or_default(|task| engine.task_warnings(&task)),
         Definition::Handler { topic, id } => {
             let spec =
                 handler_request::specs(&engine.catalog(), topic).find(|spec| *spec.id == **id).cloned();
-            spec.map(|spec| engine.handler_warnings(&spec)).unwrap_or_default()
+            spec.map_or_default(|spec| engine.handler_warnings(&spec))
         }
     }
 }

@@ -84,7 +84,7 @@ fn show_hold(
             let spec = alerting.holds.silences.get(silence).map(|silence| &silence.spec);
             api_types::Hold {
                 silence: silence.to_string(),
-                until: alerting.end_of_hold(hold, now).map(rfc3339).unwrap_or_default(),
+                until: alerting.end_of_hold(hold, now).map_or_default(rfc3339),
                 author: Some(spec.map(|spec| spec.author.clone())),
                 comment: Some(spec.map(|spec| spec.comment.clone())),
                 ..because("silenced")
@@ -94,7 +94,7 @@ fn show_hold(
             let source = alerting.inhibiting_rule(explained.topic, explained.alert, now);
             api_types::Hold {
                 rule: Some(*rule as u64),
-                source: source.map(|(_, source)| source.id.to_string()).unwrap_or_default(),
+                source: source.map_or_default(|(_, source)| source.id.to_string()),
                 tags: Some(Entries(show_tags(equal).into_iter().collect())),
                 ..because("inhibited")
             }

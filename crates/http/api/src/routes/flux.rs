@@ -171,7 +171,7 @@ fn task_reply(status: StatusCode, task: &FluxView) -> Reply {
 /// POST /api/v2/tasks
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let owner = call.user().map(|user| user.name.to_string()).unwrap_or_default();
+    let owner = call.user().map_or_default(|user| user.name.to_string());
     let new = request::new_task(&mut call, owner).await?;
     // The error of an invalid script is self-explanatory, so it gets no prefix.
     let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {

@@ -71,7 +71,7 @@ fn describe(
         json!({"name": name, "in": "query", "description": schema["description"], "schema": schema})
     });
 
-    let below_base = path.strip_prefix(BASE).unwrap_or(path);
+    let below_base = path.trim_prefix(BASE);
     let words = path.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
     let mut described = json!({
         "operationId": words.fold(method.as_str().to_lowercase(), |id, word| format!("{id}-{word}")),

@@ -52,7 +52,7 @@ pub async fn symbol(call: Call) -> Reply {
     let mut names = "num_symbols: 1\n".to_owned();
     call.server.cpu.acquire().await.run(|| {
         for given in call.query().split('+') {
-            let digits = given.strip_prefix("0x").unwrap_or(given);
+            let digits = given.trim_prefix("0x");
             let Ok(address) = usize::from_str_radix(digits, 16) else { continue };
             // `resolve` expects a return address, and looks up the address before it.
             backtrace::resolve(address.wrapping_add(1) as *mut c_void, |symbol| {

@@ -43,7 +43,7 @@ pub async fn run(mut call: Call) -> Reply {
 
     let name = call.rest(PREFIX);
     let Some(result) = call.server.engine.test_service(name, &options).await else { return unknown(name) };
-    let message = result.as_ref().err().map(ToString::to_string).unwrap_or_default();
+    let message = result.as_ref().err().map_or_default(ToString::to_string);
     Reply::compact(&json!(api_types::TestResult { success: result.is_ok(), message }))
 }
 

@@ -31,7 +31,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
         let views = listing::page(&call, views, |view| &view.task.id)?;
         let fields = listing::fields(&call, FIELDS, EXTRA_FIELDS)?;
         let tasks = views.map(|view| api_types::Task {
-            warnings: writes.as_ref().map(|writes| engine.diagnose_with(&view, writes)).unwrap_or_default(),
+            warnings: writes.as_ref().map_or_default(|writes| engine.diagnose_with(&view, writes)),
             ..listed(&view, format, |name| fields.contains(&name))
         });
         Ok(listing::reply("tasks", &fields, tasks))

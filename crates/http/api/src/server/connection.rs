@@ -36,7 +36,7 @@ const BUFFER_MAX: usize = 256 << 10;
 
 /// Detects clients that vanish while they wait, for example for the next line of the log.
 const KEEPALIVE: TcpKeepalive =
-    TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(15));
+    TcpKeepalive::new().with_time(Duration::from_mins(1)).with_interval(Duration::from_secs(15));
 
 /// Limits the kernel's buffer of unsent bytes. Otherwise a client that stops reading is noticed only after megabytes.
 const UNSENT_MAX: u32 = 16 << 10;

@@ -32,7 +32,7 @@ const CALLS_MAX: u32 = 100;
 const WINDOW_BYTES: u32 = 256 << 10;
 
 /// The interval of pings, which detect clients that have vanished.
-const PING_INTERVAL: Duration = Duration::from_secs(60);
+const PING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Time for a connection that is closed to finish calls that have just begun.
 const CLOSE_MAX: Duration = Duration::from_secs(1);

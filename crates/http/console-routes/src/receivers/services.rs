@@ -73,7 +73,7 @@ pub async fn add(
     let key = config.section(kind.section).and_then(|(section, _)| section.element_key);
     let name = key.and_then(|key| settings.get(key)?.as_str()).unwrap_or_default().to_owned();
     if enabled(&config).iter().any(|service| service.kind.section == kind.section && service.name == name) {
-        let advice = key.map(|key| format!(", or enter another {key}")).unwrap_or_default();
+        let advice = key.map_or_default(|key| format!(", or enter another {key}"));
         return Err(ApiError::Invalid(format!(
             "this service is already configured; delete it first{advice}"
         )));

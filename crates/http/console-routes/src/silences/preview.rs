@@ -81,7 +81,7 @@ fn is_known_label(catalog: &Catalog, name: &str) -> bool {
     {
         return true;
     }
-    let has_tag = |tags: &TagSet| tags.get(name.strip_prefix("tag:").unwrap_or(name)).is_some();
+    let has_tag = |tags: &TagSet| tags.get(name.trim_prefix("tag:")).is_some();
     catalog.history().iter().any(|(_, change)| has_tag(&change.tags))
         || catalog.topics().any(|(_, topic)| topic.firing().any(|(_, alert)| has_tag(&alert.tags)))
 }

@@ -169,7 +169,7 @@ fn metric(
     let kind_of_sum = |sum: &Data<'_>| Kind::of_sum(sum.aggregation_temporality, sum.is_monotonic);
     let all = [
         (Kind::Gauge, &metric.gauge),
-        (metric.sum.as_ref().map(kind_of_sum).unwrap_or_default(), &metric.sum),
+        (metric.sum.as_ref().map_or_default(kind_of_sum), &metric.sum),
         (Kind::Histogram, &metric.histogram),
         (Kind::Histogram, &metric.exponential_histogram),
         (Kind::Summary, &metric.summary),

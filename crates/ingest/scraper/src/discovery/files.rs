@@ -77,7 +77,7 @@ impl Files {
             return None;
         }
 
-        let known = last.take().map(|last| last.targets).unwrap_or_default();
+        let known = last.take().map_or_default(|last| last.targets);
         let reading =
             last.insert(Reading { time: Instant::now(), stamps, targets: read_all(patterns, &known) });
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub fn discoverer(section: &StaticDiscovery) -> Discoverer {
-    Discoverer::new(Duration::from_secs(3600), section.clone(), find)
+    Discoverer::new(Duration::from_hours(1), section.clone(), find)
 }
 
 async fn find(section: Arc<StaticDiscovery>) -> Result<Vec<Target>, String> {

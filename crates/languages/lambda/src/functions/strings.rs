@@ -51,12 +51,12 @@ pub(super) const FUNCTIONS: &[Function] = &[
         "Removes the characters of the second string from both ends of the first."),
     function!("strTrimLeft", (Str, Str) -> Str, Body::Part(|s, cut| s.trim_start_matches(|c| cut.contains(c))),
         "Removes the characters of the second string from the start of the first."),
-    function!("strTrimPrefix", (Str, Str) -> Str, Body::Part(|s, prefix| s.strip_prefix(prefix).unwrap_or(s)),
+    function!("strTrimPrefix", (Str, Str) -> Str, Body::Part(|s, prefix| s.trim_prefix(prefix)),
         "Removes the second string from the start of the first."),
     function!("strTrimRight", (Str, Str) -> Str, Body::Part(|s, cut| s.trim_end_matches(|c| cut.contains(c))),
         "Removes the characters of the second string from the end of the first."),
     function!("strTrimSpace", (Str) -> Str, Body::Any(trim_space), "Removes white space from both ends."),
-    function!("strTrimSuffix", (Str, Str) -> Str, Body::Part(|s, suffix| s.strip_suffix(suffix).unwrap_or(s)),
+    function!("strTrimSuffix", (Str, Str) -> Str, Body::Part(|s, suffix| s.trim_suffix(suffix)),
         "Removes the second string from the end of the first."),
 ];
 

@@ -50,11 +50,12 @@ fn map(text: Cow<'_, str>, change: impl Fn(char) -> char) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn one_character_becomes_one() {
         assert_eq!(upper("straße ᾳ é".into()), "STRAßE ᾼ É");
         assert_eq!(lower("İΣÉ".into()), "iσé");
-        assert!(matches!(lower("plain".into()), Cow::Borrowed(_)));
+        assert_matches!(lower("plain".into()), Cow::Borrowed(_));
     }
 }

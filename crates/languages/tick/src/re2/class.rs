@@ -41,7 +41,7 @@ fn item(input: &mut Translator<'_>) -> Result<(), Error> {
         && let Some((name, _)) = input.rest().strip_prefix("[:").and_then(|rest| rest.split_once(":]"))
     {
         input.pos += name.len() + 4;
-        let plain = name.strip_prefix('^').unwrap_or(name);
+        let plain = name.trim_prefix('^');
         if !POSIX.contains(&plain) {
             return Err(syntax("invalid character class range", input.since(start)));
         }
@@ -121,7 +121,7 @@ fn unicode(input: &mut Translator<'_>, mut negated: bool) -> Result<String, Erro
         input.since(from)
     };
 
-    let plain = name.strip_prefix('^').unwrap_or(name);
+    let plain = name.trim_prefix('^');
     negated ^= plain.len() != name.len();
     let is_name = plain.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
 

@@ -43,7 +43,7 @@ pub fn for_each_piece<'a>(template: &'a str, captures: &Captures<'a>, mut visit:
             }
             None => {
                 visit(Piece::Literal("$"));
-                rest = after.strip_prefix('$').unwrap_or(after);
+                rest = after.trim_prefix('$');
             }
         }
     }

@@ -119,7 +119,7 @@ impl Location {
                     if policy.is_empty() { String::new() } else { format!("{}.", quote_name(policy)) };
                 let measurement = quote_name(&self.measurement);
                 let task = quote_text(&task);
-                let run = run.map(|run| format!(" AND runID = '{run:016x}'")).unwrap_or_default();
+                let run = run.map_or_default(|run| format!(" AND runID = '{run:016x}'"));
                 let query = format!(
                     "SELECT * FROM {policy}{measurement} WHERE taskID = {task}{run} AND time > now() - {LOOKBACK_DAYS}d \
                      ORDER BY time DESC LIMIT {limit}"

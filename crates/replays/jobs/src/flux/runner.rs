@@ -21,13 +21,13 @@ use tokio::task::{AbortHandle, JoinSet};
 const RUNS_MAX: usize = 100;
 
 /// Bounds the sleep, because the system clock may be changed.
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(60);
+const POLL_INTERVAL_MAX: Duration = Duration::from_mins(1);
 
 /// Delay after the start of a run could not be committed.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Delays between the attempts of a run.
-const ATTEMPT_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+const ATTEMPT_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
 
 /// Characters of a line in the log of a run.
 const MESSAGE_CHARS_MAX: usize = 1000;

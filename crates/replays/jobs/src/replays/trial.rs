@@ -22,7 +22,7 @@ use tokio::time::timeout;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Timeout for fetching the data and running both scripts.
-const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
+const TRIAL_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Extra time for the member with the data, so that its own timeout error arrives first.
 const RESPONSE_MARGIN: Duration = Duration::from_secs(5);

@@ -147,13 +147,11 @@ impl List {
                 row = Row { expected: row.expected.or(next.expected), actual: row.actual.or(next.actual) };
             }
 
-            let expected = row.expected.map(|at| cell(&self.expected[at].to_string())).unwrap_or_default();
-            let actual = row
-                .actual
-                .map(|at| cell(&self.actual[at].like(&self.expected).to_string()))
-                .unwrap_or_default();
+            let expected = row.expected.map_or_default(|at| cell(&self.expected[at].to_string()));
+            let actual =
+                row.actual.map_or_default(|at| cell(&self.actual[at].like(&self.expected).to_string()));
             let (expected, actual) = clip(expected, actual);
-            let time = time(&row).map(|time| after(start, time)).unwrap_or_default();
+            let time = time(&row).map_or_default(|time| after(start, time));
             lines.push(Line { time, expected, actual, matches });
         }
         (lines, rows.count())

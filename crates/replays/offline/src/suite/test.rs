@@ -294,7 +294,7 @@ fn batches(result: &QueryResult) -> Vec<RecordedBatch> {
             |value: &Value| if let Value::Str(text) = value { text.to_string() } else { String::new() };
         let tags =
             point.values.iter().filter_map(|(name, value)| Some((name.strip_prefix(',')?, text(value))));
-        let name = point.values.get("").map(text).unwrap_or_default();
+        let name = point.values.get("").map_or_default(text);
         let tags = TagSet::new(tags);
 
         let batch = series.entry(format!("{name}\n{tags:?}")).or_insert_with(|| Series {

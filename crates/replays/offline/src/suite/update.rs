@@ -184,7 +184,7 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
     let time = if shows_time { fact.time.map(|time| after(start, time)) } else { None };
 
     if fact.is_point() {
-        let text = fact.like(like).to_string() + &time.map(|time| format!(" {time}")).unwrap_or_default();
+        let text = fact.like(like).to_string() + &time.map_or_default(|time| format!(" {time}"));
         return if is_yaml { quoted(&text, false) } else { text };
     }
 

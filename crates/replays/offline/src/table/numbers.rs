@@ -19,7 +19,7 @@ use DecimalMark::{Comma, Point};
 /// `None` if the cell is not a number with this decimal mark.
 pub(super) fn value(cell: &str, mark: DecimalMark) -> Option<Value> {
     let (decimal, thousands) = if mark == Point { ('.', ',') } else { (',', '.') };
-    let number = cell.strip_suffix('%').unwrap_or(cell).trim_end().replace('−', "-");
+    let number = cell.trim_suffix('%').trim_end().replace('−', "-");
     let (whole, fraction) = number.split_at(number.find(decimal).unwrap_or(number.len()));
     let groups: Vec<&str> = whole.split([thousands, ' ', '\u{a0}', '\u{202f}', '\'', '’']).collect();
     if let [first, rest @ ..] = &groups[..]

@@ -15,7 +15,7 @@ const ADDRESSES_MAX: usize = 64;
 const HELD_MAX: usize = 8;
 const NAMES_MAX: usize = 4096;
 /// When the cache is full, names that were unused for this long are evicted.
-const UNUSED_MAX: Duration = Duration::from_secs(60);
+const UNUSED_MAX: Duration = Duration::from_mins(1);
 
 pub trait Resolve: Send + Sync + 'static {
     /// Looks up a host. It may block.

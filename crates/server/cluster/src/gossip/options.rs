@@ -178,7 +178,7 @@ mod tests {
     fn refused(change: impl FnOnce(&mut Options, &mut About)) -> String {
         let (mut options, mut about) = good();
         change(&mut options, &mut about);
-        check(options, about).err().map(|error| error.to_string()).unwrap_or_default()
+        check(options, about).err().map_or_default(|error| error.to_string())
     }
 
     #[test]

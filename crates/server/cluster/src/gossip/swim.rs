@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Foca forgets members that have been down for this long. They are still greeted.
-const REMOVE_DOWN_AFTER: Duration = Duration::from_secs(24 * 3600);
+const REMOVE_DOWN_AFTER: Duration = Duration::from_hours(24);
 
 pub(super) struct Swim {
     foca: Foca<Identity, PostcardCodec, StdRng, NoCustomBroadcast>,

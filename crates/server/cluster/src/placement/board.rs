@@ -30,7 +30,7 @@ impl Board {
         for shard in 0..shards {
             let known = current.get(shard as usize);
             let mut keepers: Vec<usize> =
-                known.map(|(replicas, _)| replicas.iter().filter_map(at).collect()).unwrap_or_default();
+                known.map_or_default(|(replicas, _)| replicas.iter().filter_map(at).collect());
             keepers.sort_unstable();
             keepers.dedup();
             led.push(known.and_then(|(_, leader)| at(leader)).filter(|leader| keepers.contains(leader)));

@@ -1,5 +1,6 @@
 //! A follower, with the test as its leaders.
 
+use std::assert_matches;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +152,7 @@ async fn a_former_leader_learns_the_later_vote_and_resets_nothing() {
     assert!(group.wait_applied(1, LIMIT).await);
 
     let response = send_heartbeat(&group, 0, EntryId { term: 0, index: 9 }).await;
-    assert!(matches!(response, Some(Err(AppendError::HigherVote(_)))), "{response:?}");
+    assert_matches!(response, Some(Err(AppendError::HigherVote(_))));
     assert!(!group.has_diverged());
     assert_eq!(group.applied(), Some(1));
     group.stop().await;

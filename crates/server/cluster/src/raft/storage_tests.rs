@@ -1,5 +1,6 @@
 //! openraft's own suite for storage, on the real log and the real state.
 
+use std::assert_matches;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -361,7 +362,7 @@ fn a_group_is_adopted_once() {
     let position = super::adopt(&state, 3, GROUP, 41).unwrap();
     assert_eq!(position.id, EntryId { term: 1, index: 41 });
     assert_eq!(super::adopt(&state, 3, GROUP, 41).unwrap(), position);
-    assert!(matches!(super::adopt(&state, 4, GROUP, 41), Err(super::Error::AlreadyBootstrapped(GROUP))));
+    assert_matches!(super::adopt(&state, 4, GROUP, 41), Err(super::Error::AlreadyBootstrapped(GROUP)));
 }
 
 #[tokio::test]

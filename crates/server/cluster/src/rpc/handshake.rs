@@ -64,7 +64,7 @@ where
     stream.write_all(&hello).await?;
 
     let challenge = message(Code::Challenge, &expect(stream, Code::Challenge).await?);
-    let proof = secret.map(|key| prove(key, Side::Dialer, &hello, &challenge)).unwrap_or_default();
+    let proof = secret.map_or_default(|key| prove(key, Side::Dialer, &hello, &challenge));
     stream.write_all(&message(Code::Proof, &proof)).await?;
 
     let welcome: Welcome = decode(&expect(stream, Code::Welcome).await?)?;
@@ -132,7 +132,7 @@ where
 
     let guest = Guest { from: hello.from, name: hello.name, knows_us: hello.to.is_some() };
     check(&guest).map_err(Failure::Refusing)?;
-    let proof = secret.map(|key| prove(key, Side::Dialed(me), &hello_sent, &sent)).unwrap_or_default();
+    let proof = secret.map_or_default(|key| prove(key, Side::Dialed(me), &hello_sent, &sent));
     stream.write_all(&message(Code::Welcome, &encode(&Welcome { me, proof })?)).await?;
     stream.flush().await?;
     Ok(guest)

@@ -17,7 +17,7 @@ use test_support::chance::Chance;
 /// Longest wait of a proposer, a reader or an operator for a response.
 const PATIENCE: Duration = Duration::from_millis(300);
 /// Longest time for the cluster to come to rest after the last fault.
-const REST: Duration = Duration::from_secs(60);
+const REST: Duration = Duration::from_mins(1);
 
 pub struct Story {
     pub members: Vec<Member>,

@@ -1,5 +1,6 @@
 //! Members that come to a group, and come back to it.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use test_support::LIMIT;
@@ -66,7 +67,7 @@ async fn the_next_leader_completes_a_change_of_voters() {
 
     let completed = async {
         while let Err(error) = second.set_voters(all.clone()).await {
-            assert!(matches!(error, Error::Retry(_)), "{error}");
+            assert_matches!(error, Error::Retry(_), "{error}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };

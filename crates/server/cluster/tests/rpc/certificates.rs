@@ -6,6 +6,7 @@ use cluster::carrier::Carrier;
 use cluster::rpc::{Error, Names, Security, Server, TlsFiles};
 use parking_lot::Mutex;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
+use std::assert_matches;
 use std::sync::Arc;
 use tempfile::TempDir;
 
@@ -118,7 +119,7 @@ async fn bad_certificates() {
         let link = link(files.security());
         link.set_addresses(only(2, server.address()));
         let result = ask(&link, ECHO, "x").await;
-        assert!(matches!(result, Err(cluster::CarryError::Denied { .. })), "{what}: {result:?}");
+        assert_matches!(result, Err(cluster::CarryError::Denied { .. }), "{what}: {result:?}");
 
         // The server may learn of it a moment later.
         let counted = async {
@@ -232,7 +233,7 @@ async fn new_certificates() {
     // Files that cannot be used change nothing.
     std::fs::write(&second.paths().key, "no key").unwrap();
     let error = security.reload().unwrap_err();
-    assert!(matches!(error, Error::File { key: "ssl-key", .. }), "{error}");
+    assert_matches!(error, Error::File { key: "ssl-key", .. }, "{error}");
     assert!(error.to_string().contains("[rpc] ssl-key"));
     assert_eq!(reached(first.security()).await.unwrap(), "x");
 }

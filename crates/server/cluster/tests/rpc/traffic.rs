@@ -7,6 +7,7 @@ use cluster::{Carrier, CarryError, Frames, MemberId, Receiver, Topic};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, stream};
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -28,13 +29,13 @@ async fn refusals_and_panics_cost_one_request() {
     let (server, link) = pair(&secret()).await;
     let Err(CarryError::Refused(text)) = ask(&link, REFUSES, "").await else { panic!("not refused") };
     assert!(text.starts_with("no ä no ä ") && text.len() > 4000 && text.len() <= 4096);
-    assert!(matches!(ask(&link, PANICS, "").await, Err(CarryError::Refused(_))));
+    assert_matches!(ask(&link, PANICS, "").await, Err(CarryError::Refused(_)));
 
     let refused = link.stream(2, REFUSES, stream::empty().boxed()).await;
-    assert!(matches!(refused.err(), Some(CarryError::Refused(text)) if text == "no streams"));
+    assert_matches!(refused.err(), Some(CarryError::Refused(text)) if text == "no streams");
 
     let mut panicking = link.stream(2, PANICS, stream::empty().boxed()).await.unwrap();
-    assert!(matches!(panicking.next().await, Some(Err(CarryError::Refused(_)))));
+    assert_matches!(panicking.next().await, Some(Err(CarryError::Refused(_))));
     assert!(panicking.next().await.is_none());
     assert_eq!(server.stats().panics, 2);
     assert_eq!(ask(&link, ECHO, "still there").await.unwrap(), "still there");
@@ -46,10 +47,7 @@ async fn a_late_response_times_out() {
     let (_server, link) = pair(&secret()).await;
     let limit = Duration::from_millis(20);
     let late = link.call(2, HANGS, Bytes::new(), limit).await;
-    assert!(
-        matches!(late, Err(CarryError::Timeout { limit: reported, .. }) if reported == limit),
-        "{late:?}"
-    );
+    assert_matches!(late, Err(CarryError::Timeout { limit: reported, .. }) if reported == limit);
     assert_eq!(ask(&link, ECHO, "next").await.unwrap(), "next");
 }
 
@@ -58,7 +56,7 @@ async fn messages_have_a_largest_size() {
     let (_server, link) = pair(&secret()).await;
     let body = Bytes::from(vec![0; MESSAGE_BYTES_MAX + 1]);
     let refused = link.call(2, ECHO, body.clone(), LONG).await;
-    assert!(matches!(refused, Err(CarryError::Refused(_))), "{refused:?}");
+    assert_matches!(refused, Err(CarryError::Refused(_)));
     let large = body.slice(..4 << 20);
     assert_eq!(link.call(2, ECHO, large.clone(), LONG).await.unwrap(), large);
 }
@@ -123,7 +121,7 @@ impl Receiver for SlowReceiver {
                         tokio::task::yield_now().await;
                     }
                     lead.fetch_max(sent.load(Relaxed).saturating_sub(read as u64), Relaxed);
-                    frame.map(|frame| frame.slice(..1)).unwrap_or_default()
+                    frame.map_or_default(|frame| frame.slice(..1))
                 }
             });
             Ok(read.boxed())
@@ -166,7 +164,7 @@ async fn an_upload_of_20_mib() {
     let response = link.upload(2, UPLOAD, frames.boxed()).await.unwrap();
     assert_eq!(response, format!("20 {}", 190_u64 << 20));
     let refused = link.upload(2, REFUSES, stream::repeat(Bytes::from_static(b"endless")).boxed()).await;
-    assert!(matches!(&refused, Err(CarryError::Refused(text)) if text == "no uploads"), "{refused:?}");
+    assert_matches!(&refused, Err(CarryError::Refused(text)) if text == "no uploads");
     assert_eq!(link.member_stats()[&2].dials, 1);
 }
 

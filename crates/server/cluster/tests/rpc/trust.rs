@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cluster::carrier::kind;
 use cluster::rpc::{Error, Identity, Link, LinkOptions, Security, Server, VERSION};
 use cluster::{CarryError, Topic};
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -15,7 +16,7 @@ use tokio::net::{TcpListener, TcpStream};
 fn without_any_proof_nothing_starts() {
     for secret in [None, Some("")] {
         let error = Security::new(secret, None).unwrap_err();
-        assert!(matches!(error, Error::Unprotected));
+        assert_matches!(error, Error::Unprotected);
         assert!(error.to_string().contains("[cluster] shared-secret"));
     }
 }

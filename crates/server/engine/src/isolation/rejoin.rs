@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 const ROUND_ENTRIES_MAX: u64 = 20_000;
 
 /// Timeout for the isolated engine, or the cluster, to process the points.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// If a round is shorter than this, the next one is the last.
 const SHORT_ROUND: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 /// How long after a write an identical one can be its retry.
-const RETRY_WINDOW: Duration = Duration::from_secs(300);
+const RETRY_WINDOW: Duration = Duration::from_mins(5);
 
 /// Beyond this many records, the older half is forgotten.
 const RECORDS_MAX: usize = 16_384;

@@ -37,8 +37,7 @@ impl Engine {
 
         for (id, functions) in self.membership.call_all(&GetFunctions).await.received {
             if let Some(missing) = used.iter().find(|used| !functions.iter().any(|known| known == *used)) {
-                let member =
-                    self.catalog().member(id).map(|member| member.name.to_string()).unwrap_or_default();
+                let member = self.catalog().member(id).map_or_default(|member| member.name.to_string());
                 return Err(TaskError::Start(format!(
                     "member {member} has no user-defined function {missing:?}: every member needs the \
                      section [udf.functions.{missing}], because it may have to run the task"

@@ -41,9 +41,7 @@ impl Engine {
             let previous = if reset { PreviousRun::Nothing } else { PreviousRun::Disabled };
             self.update_task_after(id, status(Status::Enabled), previous).await?;
             let now = self.host.router.task(id);
-            return Ok(now
-                .map(|now| ReloadSummary::of(&now, &vec![None; now.names.len()]))
-                .unwrap_or_default());
+            return Ok(now.map_or_default(|now| ReloadSummary::of(&now, &vec![None; now.names.len()])));
         };
 
         let now = match self.try_start(&task, PreviousRun::Defined(&before)).await {

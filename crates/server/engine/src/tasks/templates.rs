@@ -237,6 +237,7 @@ fn cannot_follow(task: &str, error: &TaskError) -> TaskError {
 mod tests {
     use super::*;
     use crate::{NewTask, Options};
+    use std::assert_matches;
     use std::time::Duration;
     use store::DataDir;
 
@@ -281,7 +282,7 @@ mod tests {
             ..Default::default()
         };
         let refused = engine.update_template("t", edit(Vec::new())).await;
-        assert!(matches!(refused, Err(TaskError::Unavailable(_))));
+        assert_matches!(refused, Err(TaskError::Unavailable(_)));
         engine.update_template("t", edit(vec![task])).await.unwrap();
         engine.stop(Duration::from_secs(20)).await;
     }

@@ -45,7 +45,7 @@ async fn write(member: &Client, sender: engine::Client, host: u32) -> Duration {
 
 async fn open(members: u64) -> (Story, Vec<Client>) {
     let mut cluster = scenes::cluster(members, None);
-    cluster.checkpoint_interval = Duration::from_secs(3600);
+    cluster.checkpoint_interval = Duration::from_hours(1);
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
     // Leaders move to their places.

@@ -168,7 +168,7 @@ fn a_member_that_is_cut_off_again_and_again_does_not_postpone_the_deadman_of_the
 fn a_quick_restart_does_not_postpone_a_long_deadman_without_traffic() {
     super::scene(async || {
         let mut cluster = super::scenes::cluster(1, None);
-        cluster.checkpoint_interval = Duration::from_secs(60);
+        cluster.checkpoint_interval = Duration::from_mins(1);
         let chance = test_support::chance::Chance::new;
         let mut scene =
             Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;

@@ -266,7 +266,7 @@ fn a_takeover_that_is_proposed_repeatedly_causes_one_correction() {
 
         scene.story.renew_hardware();
         scene.write(healthy, &["h0"], OK).await;
-        tokio::time::sleep(Duration::from_secs(60)).await;
+        tokio::time::sleep(Duration::from_mins(1)).await;
 
         let mut recoveries = scene.story.receivers.accepted("slow");
         recoveries.retain(|notification| notification.level == OK);

@@ -211,7 +211,7 @@ impl Story {
             return vec![format!("{} is still on probation", name(*member))];
         }
 
-        let rejoins = self.pager.as_ref().map(Pager::rejoins).unwrap_or_default();
+        let rejoins = self.pager.as_ref().map_or_default(Pager::rejoins);
         let evidence = Evidence {
             faults: self.cluster.senders.faults(),
             merged: rejoins.merged,

@@ -422,8 +422,8 @@ fn points_of_one_host_on_both_sides_of_a_partition_cause_no_false_change() {
 async fn wait_for_count(scene: &Scene, task: &'static str, points: usize) {
     until_async(&format!("{points} points to be counted"), async || {
         let shown = scene.on(1, async move |engine| engine.endpoint(task, "n").await).await;
-        let rows = shown.map(|(shown, _)| shown).unwrap_or_default();
-        let row = rows.iter().flatten().next().map(|row| test_engine::row_text(row)).unwrap_or_default();
+        let rows = shown.map_or_default(|(shown, _)| shown);
+        let row = rows.iter().flatten().next().map_or_default(|row| test_engine::row_text(row));
         let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
         if count == points { Ok(()) } else { Err(row) }
     })
@@ -709,7 +709,7 @@ async fn deliver_late(timeout: &str, delay: Duration, restarts_leader: bool, exp
         scene.start(leader.id).await;
     }
 
-    tokio::time::sleep(Duration::from_secs(60)).await;
+    tokio::time::sleep(Duration::from_mins(1)).await;
     assert_eq!(scene.story.receivers.levels("slow", "h0"), expected);
     scene.story.close().await;
 }

@@ -69,7 +69,7 @@ impl SimNetwork {
         {
             // A restarted member belongs to its cluster until it says otherwise.
             let mut known = cards.0.lock();
-            let cluster = known.remove(&me).map(|(_, cluster)| cluster).unwrap_or_default();
+            let cluster = known.remove(&me).map_or_default(|(_, cluster)| cluster);
             known.insert(me, (about, cluster));
         }
 

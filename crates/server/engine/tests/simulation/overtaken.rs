@@ -17,8 +17,8 @@ const LATENCY: Duration = Duration::from_millis(100);
 async fn wait_for_value(scene: &Scene, task: &'static str, expected: f64) {
     until_async(&format!("`{task}` to show {expected}"), async || {
         let shown = scene.on(1, async move |engine| engine.endpoint(task, "n").await).await;
-        let rows = shown.map(|(shown, _)| shown).unwrap_or_default();
-        let row = rows.iter().flatten().next().map(|row| test_engine::row_text(row)).unwrap_or_default();
+        let rows = shown.map_or_default(|(shown, _)| shown);
+        let row = rows.iter().flatten().next().map_or_default(|row| test_engine::row_text(row));
         let value = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].as_f64();
         if value == Some(expected) { Ok(()) } else { Err(row) }
     })

@@ -44,7 +44,7 @@ impl Posts {
         });
 
         let mut cluster = cluster(3, None);
-        cluster.checkpoint_interval = Duration::from_secs(3600);
+        cluster.checkpoint_interval = Duration::from_hours(1);
         let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
         let source = "stream|from().measurement('posted').groupBy('host')";
         let script = format!("{source}|httpPost('{}').timeout(10s)", server.url());

@@ -47,7 +47,7 @@ pub fn cluster(initial_members: u64, isolate_after: Option<Duration>) -> Cluster
         flush_time: Duration::ZERO,
         initial_members,
         replication: 3,
-        replace_after: Duration::from_secs(300),
+        replace_after: Duration::from_mins(5),
         checkpoint_interval: Duration::from_millis(100),
         isolate_after,
     }

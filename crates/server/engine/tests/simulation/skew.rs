@@ -128,7 +128,7 @@ fn an_isolated_member_follows_only_a_step_that_lasts() {
         assert_eq!(hours_ahead(&scene, 3).await, 0);
         assert!(scene.story.receivers.levels("script", "quiet").is_empty());
 
-        sleep(Duration::from_secs(300)).await;
+        sleep(Duration::from_mins(5)).await;
         assert_eq!(hours_ahead(&scene, 3).await, 2);
         scene.story.close().await;
     });
@@ -160,7 +160,7 @@ fn only_its_sender_resolves_a_received_alert_while_the_clock_is_ahead() {
         let (mut story, servers) = open(1, |_| ()).await;
         let server = &servers[0];
         // The grace period after the start.
-        sleep(Duration::from_secs(300)).await;
+        sleep(Duration::from_mins(5)).await;
 
         for step in [90 * SECOND, 2 * HOUR] {
             let start = wall();

@@ -10,7 +10,7 @@ use test_support::until_async;
 use tokio::time::sleep;
 
 /// What a crash can lose at most, according to the manual.
-const LOST_MAX: Duration = Duration::from_secs(600);
+const LOST_MAX: Duration = Duration::from_mins(10);
 
 #[test]
 fn a_peak_from_ten_minutes_before_a_crash_is_still_known() {

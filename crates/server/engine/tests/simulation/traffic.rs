@@ -16,7 +16,7 @@ const WRITES_PER_SECOND: u64 = 1000;
 const SECONDS: u64 = 3;
 
 /// Virtual time for the replicas and leaders to reach their members.
-const PLACEMENT_TIME: Duration = Duration::from_secs(60);
+const PLACEMENT_TIME: Duration = Duration::from_mins(1);
 
 const SCRIPT: &str = "stream|from().measurement('cpu').groupBy('host', 'cpu')|alert().crit(lambda: \"user\" > 100.0).topic('t')";
 
@@ -51,7 +51,7 @@ async fn write_for_a_while(story: &Story) {
 
 async fn measure(members: u64) {
     let mut cluster = scenes::cluster(members, None);
-    cluster.checkpoint_interval = Duration::from_secs(3600);
+    cluster.checkpoint_interval = Duration::from_hours(1);
     cluster.tune = tune;
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     story.define_task("t", SCRIPT).await.unwrap();

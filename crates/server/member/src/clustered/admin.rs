@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for a leaving member to hand over its shards.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(120);
+const LEAVE_TIMEOUT: Duration = Duration::from_mins(2);
 
 const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -43,7 +43,7 @@ impl Member {
 
         let shard = |(shard, place): (u32, catalog::ShardPlace)| {
             let replica = self.replica(shard);
-            let mut view = replica.map(|replica| self.shard_view(&replica)).unwrap_or_default();
+            let mut view = replica.map_or_default(|replica| self.shard_view(&replica));
             view.shard = shard;
             view.log_bytes = log_bytes;
             view.wanted = place.replicas.iter().map(|id| self.uuid_of(*id)).collect();
@@ -54,7 +54,7 @@ impl Member {
         let members = self.member_views();
         ClusterStatus {
             state: if cluster.is_some() { State::Initialized } else { State::Uninitialized },
-            cluster_id: cluster.map(|cluster| cluster.id.clone()).unwrap_or_default(),
+            cluster_id: cluster.map_or_default(|cluster| cluster.id.clone()),
             member_id: self.uuid.clone(),
             member_name: self.options.name.clone(),
             time_ms: self.clock().read().machine / 1_000_000,

@@ -21,7 +21,7 @@ use tokio::task::block_in_place;
 const PROMISE: &[u8] = b"founder";
 
 /// A member that fails during the bootstrap keeps the others from being ready for at most this long.
-const INITIAL_VOTERS_TIMEOUT: Duration = Duration::from_secs(60);
+const INITIAL_VOTERS_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The bootstrap candidate that this member waits for, which may be itself. It survives restarts.
 pub struct Promise {

@@ -116,7 +116,7 @@ impl Delegator {
 
 impl Peers for Delegator {
     fn available(&self) -> Vec<MemberId> {
-        self.member.upgrade().map(|member| member.available_workers()).unwrap_or_default()
+        self.member.upgrade().map_or_default(|member| member.available_workers())
     }
 
     fn attempt(

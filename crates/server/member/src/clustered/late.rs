@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 const ATTEMPT_TIME_MIN: Duration = Duration::from_secs(30);
 
 /// Longer timeouts stand for none.
-const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
+const ATTEMPT_TIME_MAX: Duration = Duration::from_hours(24);
 
 /// A correction follows the end of an attempt by this much.
 const CORRECTION_MARGIN: Duration = Duration::from_secs(5);

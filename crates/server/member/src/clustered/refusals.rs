@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 pub type Counts = BTreeMap<String, u64>;
 
 /// Rejections older than two samples no longer count as recent.
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(120);
+const SAMPLE_INTERVAL: Duration = Duration::from_mins(2);
 
 /// The last two samples of the counters.
 #[derive(Debug, Default)]

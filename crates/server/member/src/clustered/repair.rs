@@ -36,8 +36,7 @@ impl Member {
 
         // Until the catalog has the new voters, a group may also need a majority of the old ones.
         let is_changing = |view: &ShardView| {
-            let voters =
-                self.catalog().place(view.shard).map(|place| place.voters.clone()).unwrap_or_default();
+            let voters = self.catalog().place(view.shard).map_or_default(|place| place.voters.clone());
             voters.len() != view.group.voters.len()
                 || voters.iter().any(|id| !view.group.voters.contains(&self.uuid_of(*id)))
         };

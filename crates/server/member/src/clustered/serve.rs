@@ -110,7 +110,7 @@ impl Member {
         }
 
         let in_group = || {
-            let status = self.groups.get(topic.group).map(|group| group.status()).unwrap_or_default();
+            let status = self.groups.get(topic.group).map_or_default(|group| group.status());
             // A shard may have been recovered without a removed voter, which must not revive the old group.
             let is_barred = is_removed && topic.group != 0;
             !is_barred && (status.voters.contains(&from) || status.learners.contains(&from))

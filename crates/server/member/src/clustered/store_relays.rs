@@ -44,7 +44,7 @@ async fn ask_store(member: Arc<Member>, call: AskStore) -> Result<(u16, ByteBuf)
 impl Relays for Peers {
     fn members(&self) -> Vec<MemberId> {
         let member = self.0.upgrade().filter(|member| member.catalog().has_version_6());
-        member.map(|member| member.available_workers()).unwrap_or_default()
+        member.map_or_default(|member| member.available_workers())
     }
 
     fn send(

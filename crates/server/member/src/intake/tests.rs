@@ -7,6 +7,7 @@ use model::{Origin, TagSet};
 use shard::entry::{Body, Chain, HEADER, Header};
 use shard::taken::LastWrites;
 use shard::world::Checkpoint;
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 #[derive(Default)]
@@ -68,7 +69,7 @@ fn no_entry_builds_on_one_that_the_log_refused() {
     log.is_full.store(false, Relaxed);
     for number in 1..=2 {
         let taken = intake.offer(&mut session, direct((7, number)), &[], &mut entry).unwrap();
-        assert!(matches!(taken.now_or_never(), Some(Ok(()))));
+        assert_matches!(taken.now_or_never(), Some(Ok(())));
     }
 
     let entries = log.entries.lock();
@@ -107,7 +108,7 @@ fn writes_that_are_logged_take_no_memory() {
     let mut session = intake.session().unwrap();
     for sender in 1..100 {
         let taken = intake.offer(&mut session, direct((sender, 1)), &[], &mut Entry::default()).unwrap();
-        assert!(matches!(taken.now_or_never(), Some(Ok(()))));
+        assert_matches!(taken.now_or_never(), Some(Ok(())));
     }
     assert_eq!(intake.with(|open| open.in_flight.len()), Some(1));
 }

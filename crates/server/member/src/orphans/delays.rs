@@ -12,7 +12,7 @@ use std::time::Duration;
 const RULE_INTERVALS: u32 = 4;
 
 /// Stands for the interval of a group that was deleted before this member searched.
-const UNKNOWN_INTERVAL: Duration = Duration::from_secs(60);
+const UNKNOWN_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub struct Delays {

@@ -34,7 +34,7 @@ const FOUND_MAX: usize = 500;
 
 /// How long an account with capacity may still have unlisted alerts. An alert is listed only after its next point, and some
 /// series report once a day.
-const OVERFLOW_PERIOD: Duration = Duration::from_secs(25 * 3600);
+const OVERFLOW_PERIOD: Duration = Duration::from_hours(25);
 
 /// When this member searches its shards for the unlisted alerts of one task.
 struct Search {

@@ -55,7 +55,7 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
     // A removal needs quorum.
     let removable = !lacks_quorum(status);
     for member in &status.members {
-        let since = age(status, member).map(|age| format!(" for {}", span(age))).unwrap_or_default();
+        let since = age(status, member).map_or_default(|age| format!(" for {}", span(age)));
         let holds = held(member);
         let mut advice = "start it again with its data directory".to_owned();
         if removable {

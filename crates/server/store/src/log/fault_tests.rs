@@ -1,5 +1,6 @@
 //! The log on a bad disk: full at any byte, refusing space, failing to flush.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -46,7 +47,7 @@ fn a_write_that_meets_a_full_disk_anywhere_leaves_no_trace() {
         disk.faults.space.store(space, SeqCst);
 
         let refused = append(&log, 1, 3..7, 100);
-        assert!(matches!(&refused, Err(error @ Error::DiskFull { .. }) if error.is_retriable()));
+        assert_matches!(&refused, Err(error @ Error::DiskFull { .. }) if error.is_retriable());
         assert_eq!(log.stats().disk_full, 1);
         assert_eq!(indexes(&log, 1), [1, 2]);
 
@@ -114,7 +115,7 @@ fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
     }
 
     let refused = append(&log, 1, next..next + 1, 100);
-    assert!(matches!(refused, Err(Error::DiskFull { .. })), "{refused:?}");
+    assert_matches!(refused, Err(Error::DiskFull { .. }));
     assert_eq!(indexes(&log, 1), (1..next).collect::<Vec<_>>());
 
     // Purges still fit, and what they free is used again although nothing can be allocated.
@@ -191,15 +192,15 @@ fn after_a_failed_flush_nothing_is_accepted() {
     let position = log.append(&[record]).unwrap();
 
     let waiting = log.durable(position);
-    assert!(matches!(log.wait_durable(position), Err(Error::SyncFailed { .. })));
+    assert_matches!(log.wait_durable(position), Err(Error::SyncFailed { .. }));
 
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    assert!(matches!(runtime.block_on(waiting), Err(Error::SyncFailed { .. })));
+    assert_matches!(runtime.block_on(waiting), Err(Error::SyncFailed { .. }));
 
     disk.faults.no_sync.store(false, SeqCst);
     // A later flush that succeeds would prove nothing about the pages of the failed one.
-    assert!(matches!(append(&log, 1, 3..4, 10), Err(Error::SyncFailed { .. })));
-    assert!(matches!(log.purge(1, 1), Err(Error::SyncFailed { .. })));
-    assert!(matches!(log.wait_durable(position), Err(Error::SyncFailed { .. })));
+    assert_matches!(append(&log, 1, 3..4, 10), Err(Error::SyncFailed { .. }));
+    assert_matches!(log.purge(1, 1), Err(Error::SyncFailed { .. }));
+    assert_matches!(log.wait_durable(position), Err(Error::SyncFailed { .. }));
     assert_eq!(indexes(&log, 1), [1, 2]);
 }

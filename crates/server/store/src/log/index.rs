@@ -133,7 +133,7 @@ impl Index {
     }
 
     pub(crate) fn bounds(&self, group: u64) -> Bounds {
-        self.groups.get(&group).map(Group::bounds).unwrap_or_default()
+        self.groups.get(&group).map_or_default(Group::bounds)
     }
 
     /// All groups with their bounds, in no particular order.

@@ -141,7 +141,7 @@ impl History {
     /// has that step, because the condition did not hold then. Other missing steps do not count.
     pub fn start_of(&self, period: &PendingPeriod, inputs: Option<&History>) -> Time {
         let Steps { now, step, last } = self.steps;
-        let answered = inputs.map(|inputs| inputs.steps_of(&TagSet::empty())).unwrap_or_default();
+        let answered = inputs.map_or_default(|inputs| inputs.steps_of(&TagSet::empty()));
 
         let mut paused = 0;
         for number in self.missing_steps(&period.identity, period.seen_at) {

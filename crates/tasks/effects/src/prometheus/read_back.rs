@@ -14,7 +14,7 @@ const SPACING: Duration = Duration::from_secs(5);
 const DELAY: Duration = Duration::from_secs(35);
 
 /// Checks stop when no recorded series is read any more, and their verdict must not outlast them.
-const VERDICT_AGE_MAX: Duration = Duration::from_secs(600);
+const VERDICT_AGE_MAX: Duration = Duration::from_mins(10);
 
 const QUEUE_MAX: usize = 16;
 

@@ -35,7 +35,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a member that uses a relay tries its own route again.
-const DIRECT_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+const DIRECT_RETRY_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Many groups find the same fault of a replica, and must not move the queries back and forth.
 const STAY_MIN: Duration = Duration::from_secs(30);
@@ -218,7 +218,7 @@ impl Routes {
     fn routes(&self) -> VecDeque<Route> {
         let current = self.current.lock().route;
         let relays = self.relays.lock().clone();
-        let members = relays.map(|relays| relays.members()).unwrap_or_default();
+        let members = relays.map_or_default(|relays| relays.members());
 
         let mut routes = VecDeque::from([current]);
         for relay in [None].into_iter().chain(members.into_iter().map(Some)) {

@@ -18,7 +18,7 @@ const SAMPLES_PER_REQUEST: usize = 2000;
 const SPLITS_MAX: usize = 256;
 
 /// The restart of one replica is no trouble.
-const REPLICA_OUTAGE_MAX: Duration = Duration::from_secs(180);
+const REPLICA_OUTAGE_MAX: Duration = Duration::from_mins(3);
 
 const RETRY: Backoff = Backoff::millis(100, 5000);
 
@@ -95,7 +95,7 @@ impl Write {
                 continue;
             };
             if fault.culprit == Culprit::Store {
-                let mut unwritten = failure.map(|failure| failure.unwritten).unwrap_or_default();
+                let mut unwritten = failure.map_or_default(|failure| failure.unwritten);
                 unwritten.extend([part].into_iter().chain(parts).flat_map(labels));
                 return Err(WriteFailure { fault, unwritten });
             }
@@ -207,7 +207,7 @@ mod tests {
         let settings = Settings {
             urls: urls.clone(),
             remote_write_urls: urls,
-            timeout: Duration::from_secs(60),
+            timeout: Duration::from_mins(1),
             concurrency: 1,
             ..Settings::default()
         };

@@ -60,7 +60,7 @@ impl WrittenSeries {
     pub(super) fn lacking(&self, task: &Name, rule: RuleKey, series: &BTreeSet<TagSet>) -> Vec<TagSet> {
         let groups = self.0.lock();
         let written = groups.get(task).and_then(|group| group.by_rule.get(&rule));
-        written.map(|written| written.difference(series).cloned().collect()).unwrap_or_default()
+        written.map_or_default(|written| written.difference(series).cloned().collect())
     }
 
     /// Another member evaluates the groups of this shard now.

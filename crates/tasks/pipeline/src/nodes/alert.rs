@@ -216,7 +216,7 @@ impl Alert {
 
     /// The gaps in the data without which a pending period would have been completed.
     pub fn delaying_gaps(&self) -> Vec<DataGap> {
-        self.gaps.get().map(|gaps| gaps.delaying()).unwrap_or_default()
+        self.gaps.get().map_or_default(|gaps| gaps.delaying())
     }
 }
 

@@ -102,7 +102,7 @@ impl State {
 
 impl WallClock {
     /// A step that has lasted this long counts as right.
-    pub const SETTLING_TIME: Duration = Duration::from_secs(300);
+    pub const SETTLING_TIME: Duration = Duration::from_mins(5);
 
     /// The clock that [`wall`] reads from now on. It is for a process that runs one server.
     pub fn of_process() -> WallClock {

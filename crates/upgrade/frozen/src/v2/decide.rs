@@ -115,7 +115,7 @@ impl Machine<'_> {
     }
 
     pub(super) fn handlers(&self, topic: &str) -> &[Handler] {
-        self.topics.get(topic).map(Topic::handlers).unwrap_or_default()
+        self.topics.get(topic).map_or_default(Topic::handlers)
     }
 
     /// Records a recovery that is not sent, in all topics that the alert can have reached.

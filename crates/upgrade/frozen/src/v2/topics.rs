@@ -25,7 +25,7 @@ impl Machine<'_> {
 
     pub(super) fn delete_topic(&mut self, name: &Name) {
         let running = self.topics.get(name).filter(|topic| topic.is_open());
-        let handlers = running.map(script_handlers).unwrap_or_default();
+        let handlers = running.map_or_default(script_handlers);
         self.remove_topic(name);
         if !handlers.is_empty() {
             let topic = self.topics.entry(name);
@@ -56,7 +56,7 @@ impl Machine<'_> {
     pub(super) fn rename_topic(&mut self, name: &Name, new: &Name) {
         self.remove_topic(new);
         let Some(mut topic) = self.take_topic(name) else { return };
-        for handler in self.topics.get_mut(new).map(Topic::take_defined).unwrap_or_default() {
+        for handler in self.topics.get_mut(new).map_or_default(Topic::take_defined) {
             topic.define(handler);
         }
         self.topics.insert(new.clone(), topic);

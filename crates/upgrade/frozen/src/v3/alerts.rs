@@ -189,7 +189,7 @@ impl Machine<'_> {
 
     pub(crate) fn delete_topic(&mut self, name: &Name) -> Outcome {
         let running = self.topics.get(name).filter(|topic| topic.is_open());
-        let handlers = running.map(|topic| topic.handlers().to_vec()).unwrap_or_default();
+        let handlers = running.map_or_default(|topic| topic.handlers().to_vec());
         self.remove_topic(name);
         let own: Vec<Handler> = handlers.into_iter().filter(|handler| !handler.defined).collect();
         if !own.is_empty() {

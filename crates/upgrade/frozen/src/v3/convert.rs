@@ -47,7 +47,7 @@ impl Machine<'_> {
             }
         }
         for name in topics.into_iter().filter(|name| !name.starts_with(RECEIVER_PREFIX)) {
-            view.set_handlers(name, self.topics.get(name).map(Topic::handlers).unwrap_or_default().to_vec());
+            view.set_handlers(name, self.topics.get(name).map_or_default(Topic::handlers).to_vec());
             match self.topics.get(name) {
                 Some(topic) => view.topics.set_open(name, topic.is_open()),
                 None => view.remove_topic(name),
@@ -232,7 +232,7 @@ impl Machine<'_> {
         if let Some(task) = task_of_topic(name.trim_start_matches(DELETED)).or(labelled) {
             event.task = task.into();
         }
-        event.category = tracked.map(|tracked| tracked.category.clone()).unwrap_or_default();
+        event.category = tracked.map_or_default(|tracked| tracked.category.clone());
         event
     }
 
@@ -241,8 +241,7 @@ impl Machine<'_> {
         let Some((topic, routes)) = self.topics.get(name).zip(self.routes()) else { return };
         let (id, is_isolated) = (group_id(&name[RECEIVER_PREFIX.len()..], key), self.journal.fork.is_some());
         let listed = |view: &Alerting, (topic, id): AlertKey, alert: routing::RoutedAlert, is_confirmed| {
-            let task =
-                view.topics.latest(&topic, &id).map(|alert| alert.source.task.clone()).unwrap_or_default();
+            let task = view.topics.latest(&topic, &id).map_or_default(|alert| alert.source.task.clone());
             let (fingerprint, alert) =
                 (fingerprint(&id, &alert.labels), routing::RoutedAlert { ends: None, ..alert });
             (

@@ -171,7 +171,7 @@ impl Dispatcher {
 
     /// Changes the entries of an alert, and drops those that are in no group.
     fn edit(&mut self, key: &AlertKey, change: impl FnOnce(&mut Vec<Tracked>)) {
-        let before = self.alerts.get(key).map(Vec::as_slice).unwrap_or_default();
+        let before = self.alerts.get(key).map_or_default(Vec::as_slice);
         let mut after = before.to_vec();
         change(&mut after);
         after.retain(|one| !one.memberships.is_empty());
@@ -242,7 +242,7 @@ impl Dispatcher {
         }
         for key in self.alerts.keys().cloned().collect::<Vec<_>>() {
             let labels = self.firing(&key).map(|one| one.alert.labels.clone());
-            let ids = labels.map(|labels| self.open_groups(&labels, now, now)).unwrap_or_default();
+            let ids = labels.map_or_default(|labels| self.open_groups(&labels, now, now));
             self.edit(&key, |all| {
                 for one in all {
                     one.memberships.retain(|membership| !gone.contains(&membership.group));

@@ -75,7 +75,7 @@ impl Machine<'_> {
         }
         // The other topic may have a later state from an isolated member, which this one corrects. A recovery is wrong only
         // if no backfilled point confirms it, so it stands until the rejoin ends.
-        let sent = self.topics.get(&to.topic).map(|topic| topic.log.of(id)).unwrap_or_default();
+        let sent = self.topics.get(&to.topic).map_or_default(|topic| topic.log.of(id));
         let is_unconfirmed = self.topics.rejoining.is_empty() && sent.iter().any(|sent| sent.isolated);
         let later =
             known.filter(|known| (known.level != Level::Ok || is_unconfirmed) && known.time > state.time);

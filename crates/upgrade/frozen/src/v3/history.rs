@@ -21,10 +21,7 @@ impl Machine<'_> {
         let tags = self.topics.get(topic).and_then(|topic| topic.tags(&state.id)).cloned();
         Event {
             topics: vec![topic.clone()],
-            task: number
-                .and_then(|number| self.history.get(number))
-                .map(|one| one.task.clone())
-                .unwrap_or_default(),
+            task: number.and_then(|number| self.history.get(number)).map_or_default(|one| one.task.clone()),
             ..received_event(state.clone(), state.level, tags.unwrap_or_else(TagSet::empty), fields.collect())
         }
     }

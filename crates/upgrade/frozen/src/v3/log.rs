@@ -13,7 +13,7 @@ pub struct NotificationLog {
 impl NotificationLog {
     /// At most one entry for each handler.
     pub fn of(&self, id: &str) -> &[Sent] {
-        self.entries.get(id).map(|entries| &**entries).unwrap_or_default()
+        self.entries.get(id).map_or_default(|entries| &**entries)
     }
 
     pub fn get(&self, id: &str, handler: &str) -> Option<&Sent> {
@@ -31,7 +31,7 @@ impl NotificationLog {
 
     /// Adds stored entries. They share the names of their handlers with those of the previous alert.
     pub fn load(&mut self, id: Name, mut entries: Vec<Sent>) {
-        let previous = self.entries.values().next_back().map(|entries| &**entries).unwrap_or_default();
+        let previous = self.entries.values().next_back().map_or_default(|entries| &**entries);
         for sent in &mut entries {
             if let Some(same) = previous.iter().find(|other| other.handler == sent.handler) {
                 sent.handler = same.handler.clone();

@@ -190,7 +190,7 @@ pub(crate) fn offer(
     });
     let is_event = matches!(occasion, Occasion::Event(_));
     let (is_rejoining, was_merged) = (!topics.rejoining.is_empty(), wakes.contains(&Wake::Rejoined));
-    let all = topics.get(topic).map(Topic::handlers).unwrap_or_default();
+    let all = topics.get(topic).map_or_default(Topic::handlers);
     for handler in all.iter().filter(|_| hold.is_some() || !is_event) {
         // The state of an escalation is the alert's level in the other topic.
         if let Role::Escalate(to) = &handler.role {

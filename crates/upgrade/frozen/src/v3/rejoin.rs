@@ -112,7 +112,7 @@ impl Machine<'_> {
 
     /// A report that all receivers of a topic have one level of an alert.
     pub fn report_of_level(&self, topic: &Name, id: &Name, level: Level, time: Time) -> Merged {
-        let handlers = self.topics.get(topic).map(Topic::handlers).unwrap_or_default();
+        let handlers = self.topics.get(topic).map_or_default(Topic::handlers);
         let receivers = handlers.iter().filter(|handler| matches!(handler.role, Role::Deliver));
         let sent = receivers.map(|handler| Sent::assumed(handler.spec.id.clone(), level, time)).collect();
         let message = format!("{id} is {level}");
@@ -184,7 +184,7 @@ impl Machine<'_> {
         if self.topics.rejoining.remove(&member).is_none() || !self.topics.rejoining.is_empty() {
             return Outcome::Published(published);
         }
-        let handlers = |name: &Name| self.topics.get(name).map(Topic::handlers).unwrap_or_default();
+        let handlers = |name: &Name| self.topics.get(name).map_or_default(Topic::handlers);
         let feeds = |(topic, _): &&AlertKey| {
             handlers(topic)
                 .iter()

@@ -144,7 +144,7 @@ impl Machine<'_> {
         let decision = decide::decide(&mut self.topics, &event, now);
         self.mark_decision(&event, &decision);
         self.write_journal(&name, &event);
-        let handlers = self.topics.get(&name).map(Topic::handlers).unwrap_or_default();
+        let handlers = self.topics.get(&name).map_or_default(Topic::handlers);
         let new = handlers.iter().filter(|handler| wanted.contains(&handler.spec.id));
         let new = new.map(|handler| New {
             topic: name.clone(),

@@ -100,7 +100,7 @@ impl Machine<'_> {
         let Some(mut topic) = self.topics.remove(name) else { return };
         // Handlers that users defined stay with the name of the topic.
         self.put_defined(name, topic.take_defined());
-        let there = self.topics.get_mut(new).map(Topic::take_defined).unwrap_or_default();
+        let there = self.topics.get_mut(new).map_or_default(Topic::take_defined);
         there.into_iter().for_each(|handler| topic.define(handler));
         self.topics.insert(new.clone(), topic);
         for id in self.unsettled().of_topic(name) {

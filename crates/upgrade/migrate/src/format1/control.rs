@@ -111,6 +111,7 @@ impl Migration<'_> {
 mod tests {
     use super::*;
     use model::{Level, TagSet};
+    use std::assert_matches;
 
     fn converted(old: impl serde::Serialize) -> Command {
         Command::decode(&command(&postcard::to_vec(&(ENCODING, old)).unwrap()).unwrap()).unwrap()
@@ -118,11 +119,9 @@ mod tests {
 
     #[test]
     fn variants_on_both_sides_of_the_inserted_one_keep_their_meaning() {
-        assert!(matches!(converted((19u32, "t")), Command::StopTask { id } if &*id == "t"));
+        assert_matches!(converted((19u32, "t")), Command::StopTask { id } if &*id == "t");
         let delete_handler = (22u32, "topic", "h", 7i64, (1u32, 2u64, 3i64));
-        assert!(
-            matches!(converted(delete_handler), Command::DeleteHandler { id, now: 7, .. } if &*id == "h")
-        );
+        assert_matches!(converted(delete_handler), Command::DeleteHandler { id, now: 7, .. } if &*id == "h");
         assert!(command(&[ENCODING, 19]).is_err());
     }
 

@@ -21,7 +21,7 @@ pub(super) struct Oid(Vec<u8>);
 
 impl Oid {
     pub fn parse(text: &str) -> Option<Oid> {
-        let numbers = text.strip_prefix('.').unwrap_or(text).split('.');
+        let numbers = text.trim_prefix('.').split('.');
         let numbers: Vec<u32> = numbers.map(|number| number.parse().ok()).collect::<Option<_>>()?;
         let [first, second, rest @ ..] = &numbers[..] else { return None };
         if *first > 2 || (*first < 2 && *second > 39) {

@@ -126,7 +126,7 @@ fn end(body: &Value) -> Result<Time, Reply> {
 
 fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
     let read = || -> Result<SilenceSpec, Reply> {
-        let given = member(body, "matchers").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+        let given = member(body, "matchers").and_then(Value::as_array).map_or_default(Vec::as_slice);
         Ok(SilenceSpec {
             id: text(body, "id")?.into(),
             matchers: given.iter().map(matcher).collect::<Result<_, Reply>>()?,

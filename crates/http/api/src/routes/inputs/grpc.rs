@@ -70,13 +70,14 @@ fn reply(body: &[u8], status: &Status) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn the_encoding_applies_only_to_compressed_messages() {
         let plain = b"\0\0\0\0\x01x";
         let compressed = b"\x01\0\0\0\x01x";
-        assert!(matches!(packed(plain, "zstd"), Ok(EncodedBody::Plain(b"x"))));
-        assert!(matches!(packed(compressed, "deflate"), Ok(EncodedBody::Deflate(b"x"))));
+        assert_matches!(packed(plain, "zstd"), Ok(EncodedBody::Plain(b"x")));
+        assert_matches!(packed(compressed, "deflate"), Ok(EncodedBody::Deflate(b"x")));
         let unknown = Error::Malformed("unknown compression: use gzip, deflate or none".to_owned());
         assert_eq!(packed(compressed, "zstd").err(), Some(unknown));
     }

@@ -140,7 +140,7 @@ impl Gate {
     /// any. A caller that names no cluster is refused by members of one.
     fn same_cluster(&self, metadata: &MetadataMap) -> Result<(), Denial> {
         let ours = self.cluster.load();
-        let theirs = metadata.get(metadata::CLUSTER).map(|value| value.as_bytes()).unwrap_or_default();
+        let theirs = metadata.get(metadata::CLUSTER).map_or_default(|value| value.as_bytes());
         if ours.is_empty() || theirs == ours.as_bytes() {
             return Ok(());
         }

@@ -167,7 +167,7 @@ impl<'a> Evaluation<'a> {
 
         self.failures[slot].note(|| {
             let truth = rule.lambda.eval_bool(&scope, &mut lambda::State::default(), cx.env);
-            truth.err().map(|error| error.to_string()).unwrap_or_default()
+            truth.err().map_or_default(|error| error.to_string())
         });
         None
     }

@@ -141,7 +141,7 @@ impl WatchedValue {
     /// between levels, or else the first of the highest level.
     pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<WatchedValue> {
         let by_level =
-            conditions.each_ref().map(|condition| condition.as_deref().map(comparisons).unwrap_or_default());
+            conditions.each_ref().map(|condition| condition.as_deref().map_or_default(comparisons));
         let thresholds_of = |value: &Expr| {
             let text = canonical(value);
             by_level

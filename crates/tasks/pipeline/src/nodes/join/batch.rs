@@ -122,7 +122,7 @@ impl Node for BatchOperator {
     }
 
     fn show(&self, states: &States<Self::State>, _shard: u32) -> Vec<EndpointRow> {
-        let overlap = states.peek(0).map(|state| state.overlap).unwrap_or_default();
+        let overlap = states.peek(0).map_or_default(|state| state.overlap);
         let counts = [overlap.joined, overlap.disjoint].map(|count| Some(Value::Int(count as i64)));
         let row = Row {
             name: OVERLAP_ROW.into(),

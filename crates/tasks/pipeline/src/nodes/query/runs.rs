@@ -156,7 +156,7 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
     const TRAILER: Option<Trailer<Runs>> = Some(Trailer {
         write: |states| {
-            let progress = states.first().map(|runs| runs.progress).unwrap_or_default();
+            let progress = states.first().map_or_default(|runs| runs.progress);
             postcard::to_vec(&progress).expect("plain values always encode")
         },
         read: |states, bytes| {

@@ -18,9 +18,7 @@ impl Operator {
         rows: &'r Rows,
     ) -> Columns<'r> {
         let watched = if cx.readings.is_some() { self.watched.as_ref() } else { None };
-        watched
-            .map(|watched| watched.columns(&Input::new(rows, cx.series, cx.env), rows, states))
-            .unwrap_or_default()
+        watched.map_or_default(|watched| watched.columns(&Input::new(rows, cx.series, cx.env), rows, states))
     }
 
     #[inline]
