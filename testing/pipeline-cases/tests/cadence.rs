@@ -1,9 +1,8 @@
 //! A parent that is slow because of the script is not idle.
 
+use model::units::SECOND;
 use pipeline_cases::Server;
 use pipeline_cases::server::CLOCK;
-
-const SECOND: i64 = 1_000_000_000;
 
 const SOURCES: &str = "var points = stream|from().measurement('m').groupBy('h')
 var batches = points|window().period(1m).every(1m).align()

@@ -1,12 +1,11 @@
 //! Compares barriers, and windows below them, with models that go second by second and point by point.
 
+use model::units::SECOND;
 use pipeline_cases::WAYS;
 use pipeline_cases::server::CLOCK;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::fmt::Write;
-
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug)]
 enum Act {

@@ -5,11 +5,10 @@ mod counts;
 pub use counts::{Counts, EXTENSIONS};
 
 use crate::{History, Labels, Table};
+use model::units::HOUR;
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
-
-const HOUR: Time = 3_600_000_000_000;
 
 /// Older hours are merged into their days.
 const SEPARATE_HOURS: u32 = 48;

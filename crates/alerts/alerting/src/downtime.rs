@@ -3,9 +3,8 @@
 //! Nothing here is stored, and `apply` never depends on it. See [`Alerting::find_downtime`] for how downtime is recognized.
 
 use crate::{Alert, AlertKey, Alerting, Hold};
+use model::units::MINUTE;
 use model::{Event, Time};
-
-const MINUTE: Time = 60_000_000_000;
 
 /// Older points come from the replay of the log or from an agent's buffer, and confirm nothing.
 const POINT_AGE_MAX: Time = 2 * MINUTE;

@@ -8,6 +8,7 @@ pub use checks::HoldScope;
 use crate::Alerting;
 use alert_types::notes::{HoldReason, clipped};
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
+use model::units::MINUTE;
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,7 +116,6 @@ impl Alerting {
 
     /// When a hold may end by the clock alone.
     pub fn end_of_hold(&self, hold: &Hold, now: Time) -> Option<Time> {
-        const MINUTE: Time = 60_000_000_000;
         match hold {
             Hold::Silenced(id) => self.holds.silences.get(id)?.spec.active_until(now),
             Hold::Inhibited(inhibitor) => {

@@ -6,10 +6,9 @@
 use crate::log::GroupKey;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
 use alert_types::{Delivery, DeliveryId};
+use model::units::SECOND;
 use model::{Event, Level, Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
-
-const SECOND: Time = 1_000_000_000;
 
 /// An observation is current for so long. After that, the alert's recovery may have gone to another member.
 const CURRENT_FOR: Time = 10 * SECOND;

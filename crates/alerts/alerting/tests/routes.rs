@@ -18,11 +18,10 @@ use alert_types::notification::Occasion;
 use catalog::rejoin::Report;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
+use model::units::SECOND;
 use model::{Event, Inhibitor, Purpose, Row, TagSet};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Default)]
 struct Story {

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use model::Time;
+use model::units::SECOND;
 use std::ops::RangeInclusive;
 
-const SECOND: i64 = 1_000_000_000;
 const DAY: i64 = 86_400;
 
 /// The seconds between two labels.

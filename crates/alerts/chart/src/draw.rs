@@ -147,8 +147,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
 mod tests {
     use super::*;
     use crate::{LevelMark, Line, Threshold};
-
-    const MINUTE: i64 = 60_000_000_000;
+    use model::units::MINUTE;
 
     fn chart(points: Vec<(i64, f64)>) -> Chart {
         Chart {

@@ -15,9 +15,7 @@ use engine::Engine;
 use engine::summaries::{GetSummary, TaskSummary, gather};
 use jiff::Timestamp;
 use model::Time;
-
-const SECOND: i64 = 1_000_000_000;
-const MINUTE: i64 = 60 * SECOND;
+use model::units::{MINUTE, SECOND};
 
 /// A task's summary, gathered from the shards of all members. The request's matchers must be valid.
 pub async fn summary(engine: &Engine, request: &GetSummary) -> TaskSummary {

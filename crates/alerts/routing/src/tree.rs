@@ -3,13 +3,12 @@
 use crate::Section;
 use crate::matchers::Matchers;
 use crate::templates::LabelTemplates;
+use model::units::SECOND;
 use model::{Name, TagSet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use template::Library;
-
-const SECOND: i64 = 1_000_000_000;
 
 /// Bounds the recursion of reading and matching.
 const DEPTH_MAX: usize = 24;

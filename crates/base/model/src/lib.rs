@@ -16,6 +16,7 @@ pub mod rows;
 pub mod series;
 pub mod tags;
 mod thin;
+pub mod units;
 pub mod value;
 
 pub use column::{Column, Data, Strings};

@@ -3,6 +3,7 @@
 use crate::text::{short, shown, span};
 use crate::url::page;
 use maud::{Html, html};
+use model::units::SECOND;
 
 pub struct Routes {
     pub root: Route,
@@ -195,7 +196,6 @@ fn settings(own: &Settings, parent: Option<&Settings>) -> Html {
 
 /// Unlike [`span`], it keeps the seconds of `1m30s`.
 fn duration(nanos: i64) -> String {
-    const SECOND: i64 = 1_000_000_000;
     match nanos % (60 * SECOND) {
         rest if rest >= SECOND && rest < nanos => format!("{} {}", span(nanos - rest), span(rest)),
         _ => span(nanos),

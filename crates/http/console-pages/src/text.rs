@@ -1,11 +1,10 @@
 //! Formats strings, times and numbers for display.
 
 use maud::{Html, html};
+use model::units::SECOND;
 use model::{Time, Value};
 use std::borrow::Cow;
 use template::number::{format_float_g, format_time_rfc3339nano};
-
-const SECOND: i64 = 1_000_000_000;
 
 /// Replaces the control characters in a user's string with visible symbols. That includes bidirectional overrides, which
 /// could make it look like another string.

@@ -9,11 +9,10 @@ use api::reply::Reply;
 use catalog::Catalog;
 use console_pages::Place;
 use console_pages::history::{History, LENGTH, STRIPS_MAX, Strip};
+use model::units::MINUTE;
 use model::{Level, Name, Time};
 use std::ops::Range;
 use std::sync::Arc;
-
-const MINUTE: Time = 60_000_000_000;
 
 pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let search = Search::of(&request.query);

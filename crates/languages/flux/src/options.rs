@@ -3,6 +3,7 @@
 use crate::lex::{Kind, Token, tokens};
 use crate::record::{Member, members};
 use crate::schedule::{duration, schedule};
+use model::units::SECOND;
 
 /// As in Kapacitor, with advice.
 const NO_OPTIONS: &str =
@@ -10,7 +11,6 @@ const NO_OPTIONS: &str =
 
 const CONCURRENCY_MAX: u32 = 100;
 const RETRY_MAX: u32 = 10;
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {

@@ -1,8 +1,8 @@
 //! The times at which a task runs.
 
+use model::units::SECOND;
 use pipeline::nodes::query::schedule::{Schedule, Timing};
 
-const SECOND: i64 = 1_000_000_000;
 const MONTHS_OF_YEAR: i64 = 12;
 
 /// Units of constant length, in nanoseconds.

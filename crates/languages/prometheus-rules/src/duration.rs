@@ -1,10 +1,7 @@
 //! Durations as Prometheus and Alertmanager write them, such as `1h30m` or `2w`.
 
+use model::units::{DAY, MILLISECOND, SECOND};
 use serde::{Deserialize, Serialize};
-
-const MILLISECOND: i64 = 1_000_000;
-const SECOND: i64 = 1000 * MILLISECOND;
-const DAY: i64 = 86_400 * SECOND;
 
 /// In the order in which they must be written.
 const UNITS: [(&str, i64); 7] = [

@@ -11,6 +11,7 @@ use catalog::{Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask};
 use engine::TaskError;
 use flux::{Changes, Options};
 use model::Time;
+use model::units::{MILLISECOND, SECOND};
 use shard::clock::wall;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,9 +19,6 @@ use std::sync::Arc;
 use tokio::sync::MutexGuard;
 
 const SCRIPT_BYTES_MAX: usize = 256 << 10;
-
-const MILLISECOND: i64 = 1_000_000;
-const SECOND: i64 = 1_000_000_000;
 
 /// A task with its latest runs.
 pub type FluxView = (Arc<FluxTask>, Arc<FluxRuns>);

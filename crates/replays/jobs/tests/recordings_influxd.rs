@@ -6,6 +6,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use influx::{Cluster, Settings, Write};
 use jobs::{NewReplay, Outcome, ReplayData};
+use model::units::MINUTE;
 use recording::StreamWriter;
 use replay::EffectKind;
 use std::assert_matches;
@@ -14,8 +15,6 @@ use std::io::Write as _;
 use std::path::Path;
 use test_engine::Member;
 use test_support::influxd::Influxd;
-
-const MINUTE: i64 = 60_000_000_000;
 
 const IDLE: &str = "dbrp \"d\".\"autogen\"
     batch|query('SELECT mean(idle) FROM \"d\".\"autogen\".\"cpu\"').period(1m).every(1m).groupBy('host')

@@ -3,6 +3,7 @@
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use line::Precision;
+use model::units::SECOND;
 use offline::suite::{Coverage, Suite};
 use offline::{Data, Past, Script, Setup, what_if};
 use recording::{BatchHead, BatchPoint, BatchWriter, StreamWriter};
@@ -12,7 +13,6 @@ use std::path::{Path, PathBuf};
 use test_support::influxd::Influxd;
 use timeline::{Timeline, compare};
 
-const SECOND: i64 = 1_000_000_000;
 const BEGIN: i64 = 1_700_000_000 * SECOND;
 
 fn script(limit: f64) -> Script {

@@ -1,11 +1,10 @@
 //! Long runs.
 
 use model::Time;
+use model::units::SECOND;
 use offline::{Listener, Observation, Run, Script, Setup, WatchList};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-
-const SECOND: Time = 1_000_000_000;
 
 /// The times at which the run was busy.
 struct BusyTimes<'a>(&'a mut Vec<Time>);

@@ -3,6 +3,7 @@
 use alert_types::Delivery;
 use alerting::Alerting;
 use jiff::tz::TimeZone;
+use model::units::SECOND;
 use model::{Name, Time, Value};
 use pipeline::compile::compile_with;
 use pipeline::edge::EdgeKind;
@@ -18,8 +19,6 @@ use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-
-const SECOND: Time = 1_000_000_000;
 
 /// Records the requests that it gets.
 #[derive(Default)]

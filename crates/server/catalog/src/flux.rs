@@ -3,6 +3,7 @@
 use crate::{MemberId, Outcome, Rejection};
 use alert_types::Table;
 use model::Time;
+use model::units::SECOND;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +15,6 @@ pub const OPEN_MAX: usize = 200;
 
 /// Runs of a task that have ended and are remembered.
 const ENDED_MAX: usize = 20;
-
-const SECOND: Time = 1_000_000_000;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FluxTask {

@@ -2,8 +2,7 @@
 
 use crate::common::Member;
 use catalog::{Command, FluxLog, FluxRun, FluxStatus, FluxTask, Rejection};
-
-const SECOND: i64 = 1_000_000_000;
+use model::units::SECOND;
 
 fn task(id: u64, revision: u64, active: bool) -> FluxTask {
     FluxTask {

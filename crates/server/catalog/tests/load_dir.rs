@@ -3,9 +3,9 @@
 use crate::common::Member;
 use catalog::load_dir::MISSING;
 use catalog::{Command, Definition, Freshness, LoadedFile};
+use model::units::MINUTE;
 
 const PATH: &str = "tasks/cpu.tick";
-const MINUTE: i64 = 60_000_000_000;
 
 /// Makes a member scan its copy of the file, and load it if it is new.
 fn look(catalog: &mut Member, member: u64, version: u64) -> Freshness {

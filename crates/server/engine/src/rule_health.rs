@@ -4,13 +4,12 @@ use crate::GetRuleGroups;
 use crate::engine::Engine;
 use crate::rule_files::GroupView;
 use model::Time;
+use model::units::SECOND;
 use pipeline::rule_state::evaluation::{Culprit, Fault};
 use prometheus_rules::{RuleKey, duration};
 use status::Problem;
 use status::problems::rules::{failing_rules, failing_store, holding_rules};
 use std::collections::BTreeMap;
-
-const SECOND: i64 = 1_000_000_000;
 
 /// An evaluation that takes longer than this, and than two intervals, shows that its store hangs.
 const SLOW_MIN: i64 = 60 * SECOND;

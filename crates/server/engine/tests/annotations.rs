@@ -1,11 +1,10 @@
 //! The annotations of alerts that Prometheus sends to one member of a cluster.
 
+use model::units::DAY;
 use model::{EventState, Level, TagSet, Value};
 use test_engine::until;
 
 use std::sync::Arc;
-
-const DAY: i64 = 86_400_000_000_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_member_has_the_full_annotations_of_the_last_renewal() {

@@ -3,13 +3,12 @@
 //! The cluster's log shows how far apart the points of each series were. If writers use several members in turn, they are further
 //! apart in this member's own log.
 
+use model::units::SECOND;
 use model::{Entry, Time};
 use serde::{Deserialize, Serialize};
 use shard::tail;
 use std::collections::BTreeMap;
 use store::Log;
-
-const SECOND: Time = 1_000_000_000;
 
 /// Limits on the part of the log that is read for a baseline, and on the series that it keeps of each shard.
 const BASELINE_BYTES_MAX: u64 = 64 << 20;

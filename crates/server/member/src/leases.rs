@@ -4,13 +4,12 @@
 
 use crate::timers::RENEWAL_GRACE_PERIOD;
 use catalog::{Catalog, Command};
+use model::units::SECOND;
 use model::{Event, Name, Time};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-
-const SECOND: Time = 1_000_000_000;
 
 /// Covers differences between clocks, and an expiry that is already proposed.
 const MARGIN: Time = 15 * SECOND;

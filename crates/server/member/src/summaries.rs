@@ -9,6 +9,7 @@ use crate::host::Host;
 use crate::membership::Membership;
 use alert_types::labels::Matcher;
 use futures::future::join;
+use model::units::{HOUR, MINUTE};
 use model::{Level, TagSet, Time};
 use pipeline::group::{Group, GroupTable};
 use pipeline::summary::{Activity, Hour, Readings, Record, Records, Summary};
@@ -19,9 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
-
-const MINUTE: i64 = 60_000_000_000;
-const HOUR: i64 = 60 * MINUTE;
 
 /// A shorter time without points is normal for every series.
 const SILENCE_MIN: i64 = 5 * MINUTE;

@@ -1,6 +1,7 @@
 //! The recent values of one group of an alert node, for its chart. A trace has a fixed number of samples: the longer an
 //! alert fires, the further apart they are.
 
+use model::units::SECOND;
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 
@@ -11,8 +12,6 @@ const SPAN_MIN: u32 = 30 * 60;
 
 /// Samples from before an alert began that are not dropped, only thinned.
 const LEAD_SAMPLES: usize = 12;
-
-const SECOND: Time = 1_000_000_000;
 
 /// Seconds since 1970, and a value.
 type Sample = (u32, f32);

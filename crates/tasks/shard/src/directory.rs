@@ -2,13 +2,12 @@
 
 use crate::series_memory::{Quota, QuotaCharge};
 use hashbrown::HashTable;
+use model::units::SECOND;
 use model::{Origin, Series, SeriesTable, SourceRun, TagSet, Time};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
-
-const SECOND: Time = 1_000_000_000;
 
 pub type SharedDirectory = Arc<Mutex<Directory>>;
 

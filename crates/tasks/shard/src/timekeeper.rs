@@ -196,9 +196,9 @@ impl Timekeeper {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::units::SECOND;
     use std::assert_matches;
 
-    const SECOND: i64 = 1_000_000_000;
     const START: Time = 100_000 * SECOND;
 
     #[test]

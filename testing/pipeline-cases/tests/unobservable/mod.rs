@@ -6,6 +6,7 @@
 
 mod scripts;
 
+use model::units::SECOND;
 use pipeline_cases::server::Error;
 use pipeline_cases::{Observation, Server};
 use scripts::{Script, pick};
@@ -15,7 +16,6 @@ use test_support::chance::Chance;
 
 const SEEDS: Range<u64> = 0..60;
 const STEPS: usize = 16;
-const SECOND: i64 = 1_000_000_000;
 
 /// Shards run tasks in the order of their IDs. These are on both sides of the observed task's.
 const NEIGHBORS: [&str; 4] = ["A", "Z", "B", "Y"];

@@ -2,9 +2,8 @@
 //! members with different zone data agree on its windows.
 
 use model::Time;
+use model::units::SECOND;
 use serde::{Deserialize, Serialize};
-
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
@@ -52,11 +51,8 @@ mod tests {
     use super::*;
     use crate::silence::tests::spec;
     use crate::{Silence, SilenceSpec};
+    use model::units::{DAY, HOUR, MINUTE};
     use std::sync::Arc;
-
-    const MINUTE: i64 = 60 * SECOND;
-    const HOUR: i64 = 60 * MINUTE;
-    const DAY: i64 = 24 * HOUR;
 
     /// Clocks go from 02:00 to 03:00 on day 10, and from 03:00 to 02:00 on day 20.
     fn daily(start: Time, end: Time) -> SilenceSpec {

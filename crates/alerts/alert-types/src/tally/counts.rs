@@ -2,9 +2,8 @@
 
 use crate::{Change, History};
 use model::Level;
+use model::units::MINUTE;
 use serde::{Deserialize, Serialize};
-
-const MINUTE: i64 = 60_000_000_000;
 
 /// An alert flaps if it fires again so soon after its recovery.
 const FLAP_MAX: i64 = 30 * MINUTE;

@@ -9,6 +9,7 @@ use alerting::log::{LastDelivery, LogEntry};
 use alerting::rejoin::Report;
 use catalog::OutboxLimits;
 use model::Level::{self, Critical, Ok, Warning};
+use model::units::HOUR;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -17,8 +18,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write;
 use world::{HOSTS, OF_HOSTS, Step, World};
-
-const HOUR: i64 = 3600 * SECOND;
 
 fn step() -> impl Strategy<Value = Step> {
     let host = || select(&HOSTS);

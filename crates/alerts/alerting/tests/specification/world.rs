@@ -10,12 +10,11 @@ use alerting::Orphan;
 use alerting::planner::Attempt;
 use alerting::record::SelectedAlert;
 use catalog::{Command, OutboxLimits, Status, received};
+use model::units::SECOND;
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use test_support::specification::{AlertId, Endpoint, Model, Notification, RETRY};
-
-const SECOND: i64 = 1_000_000_000;
 
 /// Rules 0 and 1 are tasks with the same alert IDs and one routed topic. This one is in Prometheus.
 pub const RECEIVED_RULE: usize = 2;

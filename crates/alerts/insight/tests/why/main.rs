@@ -7,13 +7,12 @@ use engine::{InfluxClusters, Options};
 use futures::future::join_all;
 use influx::{Cluster, Settings};
 use model::Time;
+use model::units::SECOND;
 use serde_json::json;
 use test_engine::receivers::{handler, silence};
 use test_engine::{Member, cluster, formed};
 use test_support::http::{Response, Server};
 use test_support::until_async;
-
-const SECOND: i64 = 1_000_000_000;
 
 const CPU: &str = r#"stream|from().measurement('cpu').where(lambda: "core" == 'all').groupBy('host')
     |where(lambda: "role" != 'test')

@@ -11,6 +11,7 @@ use api_types::{Acknowledged, AcknowledgedAlerts, Acknowledgement, Suppressed};
 use bytes::Bytes;
 use catalog::Catalog;
 use insight::current::{CurrentMessages, ShownAlerts};
+use model::units::SECOND;
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -181,7 +182,6 @@ pub fn show_tags(tags: &TagSet) -> BTreeMap<String, String> {
 
 /// How long the alert has been firing, in nanoseconds, rounded down to whole seconds.
 fn firing_duration(state: &EventState, now: Time) -> i64 {
-    const SECOND: i64 = 1_000_000_000;
     let since = if state.level == Level::Ok { 0 } else { now.saturating_sub(state.time).max(0) };
     state.duration.saturating_add(since) / SECOND * SECOND
 }

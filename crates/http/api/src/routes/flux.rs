@@ -12,6 +12,7 @@ use engine::TaskError;
 use http::{HeaderName, StatusCode};
 use jobs::{FluxError, FluxView};
 use model::Time;
+use model::units::SECOND;
 use request::Resource;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -19,8 +20,6 @@ use std::collections::BTreeMap;
 const BASE: &str = "/kapacitor/v1/api/v2/tasks";
 
 const PLATFORM_ERROR: HeaderName = HeaderName::from_static("x-platform-error-code");
-
-const SECOND: i64 = 1_000_000_000;
 
 /// The default number of tasks or runs in a list.
 const LIMIT: usize = 100;

@@ -312,8 +312,7 @@ fn entry(mut message: String) -> FluxLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const SECOND: i64 = 1_000_000_000;
+    use model::units::SECOND;
 
     fn task(concurrency: u32, offset: i64) -> FluxTask {
         FluxTask {

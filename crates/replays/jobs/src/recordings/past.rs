@@ -14,6 +14,7 @@ use catalog::{Selector, TaskKind};
 use cluster::MemberId;
 use engine::TaskError;
 use limits::{Failure, transient};
+use model::units::SECOND;
 use model::{Name, Time};
 use recording::{RecordingDirectory, StreamWriter};
 use std::collections::VecDeque;
@@ -30,8 +31,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The prefix of the remark on a recording without points.
 pub const EMPTY: &str = "it is empty";
-
-const SECOND: Time = 1_000_000_000;
 
 /// The points of one shard that are not in the file yet.
 struct Source {

@@ -6,14 +6,12 @@ use super::member::Client;
 use super::stage::Scene;
 use catalog::received::RECEIVED;
 use engine::clock::wall;
+use model::units::{HOUR, SECOND};
 use model::{Level, Time};
 use std::time::Duration;
 use test_engine::receivers::{CRITICAL, OK, group_id, prometheus_alert, silence};
 use test_support::until_async;
 use tokio::time::sleep;
-
-const SECOND: i64 = 1_000_000_000;
-const HOUR: i64 = 3600 * SECOND;
 
 /// By how many hours the time that a member uses is ahead, rounded.
 async fn hours_ahead(scene: &Scene, member: u64) -> i64 {

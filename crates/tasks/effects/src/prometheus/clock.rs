@@ -124,8 +124,7 @@ impl Comparison {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const SECOND: i64 = 1_000_000_000;
+    use model::units::SECOND;
 
     fn with_lead(seconds: i64) -> Comparison {
         Comparison { own: Setting(0), lead: seconds * SECOND, changed_at: Time::MIN }

@@ -1,13 +1,12 @@
 //! Decides when a result is in doubt, and for how long a doubt holds an alert. It does no I/O.
 
+use model::units::MINUTE;
 use model::{TagSet, Time};
 use pipeline::rule_state::assessment::{Assessment, CatchUp, DOUBT_MAX, Disruption, Hold, Remarks, Warning};
 use pipeline::rule_state::evaluation::Culprit;
 use pipeline::rule_state::status::RuleStatus;
 use promql::Inputs;
 use std::collections::BTreeMap;
-
-const MINUTE: i64 = 60_000_000_000;
 
 /// A longer time without evaluations may have been an outage of the store too.
 const UNOBSERVED_MIN: i64 = MINUTE / 2;

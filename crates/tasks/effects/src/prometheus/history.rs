@@ -4,13 +4,11 @@
 use super::context::Context;
 use super::doubt::{Candidate, Change};
 use super::response::RangeSeries;
+use model::units::{MILLISECOND, SECOND};
 use model::{TagSet, Time};
 use pipeline::rule_state::evaluation::Fault;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Instant, timeout_at};
-
-const MILLISECOND: i64 = 1_000_000;
-const SECOND: i64 = 1000 * MILLISECOND;
 
 /// A check has about one point for each scrape, unless the interval is shorter or much longer.
 const SCRAPE_INTERVAL: i64 = 15 * SECOND;

@@ -11,6 +11,7 @@ use crate::per_series::{PerSeries, key};
 use crate::properties;
 use crate::reshard::Targets;
 use crate::state::States;
+use model::units::MINUTE;
 use model::{Column, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -38,8 +39,6 @@ pub static KIND: Kind = Kind {
     }),
     counters: &[],
 };
-
-const MINUTE: i64 = 60_000_000_000;
 
 /// A shorter name replaces the chosen one only this soon after the choice. Later, the alert would change its ID.
 const CHOOSING: i64 = MINUTE;

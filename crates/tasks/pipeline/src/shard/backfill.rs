@@ -88,10 +88,9 @@ mod tests {
     use crate::fixture::task;
     use crate::node::Effects;
     use crate::node::Timeliness::{self, Backfilled, Live, Overtaken};
+    use model::units::SECOND;
     use model::{Column, Entry, Identity, Origin, Series, SourceRun, TagSet};
     use std::sync::Arc;
-
-    const SECOND: i64 = 1_000_000_000;
 
     /// An alert whose messages are the values that reach it.
     const REPORT: &str = r#"|alert().crit(lambda: TRUE).message('{{ index .Fields "v" }}').topic('t')"#;

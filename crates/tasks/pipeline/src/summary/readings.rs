@@ -2,12 +2,11 @@
 
 use super::{Activity, Record};
 use crate::budget::SummaryPool;
+use model::units::SECOND;
 use model::{Level, Time};
 use serde::{Deserialize, Serialize};
 
 const PAST_HOURS: u32 = 24;
-
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Readings {

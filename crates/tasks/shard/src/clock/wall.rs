@@ -161,8 +161,7 @@ fn system_time() -> Time {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const SECOND: Time = 1_000_000_000;
+    use model::units::SECOND;
 
     /// Each row has the elapsed time, the machine's time, and the expected `now` and `earliest`, in seconds.
     fn check(mut state: State, rows: &[[i64; 4]]) {

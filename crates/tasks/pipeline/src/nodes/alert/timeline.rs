@@ -1,11 +1,10 @@
 //! When the points of a group were taken, so that a pending period counts only the time that was observed.
 
 use crate::per_series;
+use model::units::MINUTE;
 use model::{TagSet, Time};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-const MINUTE: i64 = 60_000_000_000;
 
 /// A gap of this length is observed time for every series: Prometheus' lookback of five minutes, with a margin for jitter.
 pub(super) const GAP_MAX: i64 = 11 * MINUTE / 2;

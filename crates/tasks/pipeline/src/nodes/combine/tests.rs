@@ -7,11 +7,10 @@ use crate::edge::EdgeKind;
 use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::{Group, GroupBy};
+use model::units::SECOND;
 use model::{TagSet, Time, Value};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-
-const SECOND: Time = 1_000_000_000;
 
 /// The lambdas under test, with a model of each. The model gets the tags and fields of a point, and a count
 /// of the points that it has seen.

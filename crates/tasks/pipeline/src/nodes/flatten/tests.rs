@@ -6,11 +6,10 @@ use crate::edge::EdgeKind;
 use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::GroupBy;
+use model::units::SECOND;
 use model::{TagSet, Time};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-
-const SECOND: Time = 1_000_000_000;
 
 #[derive(Default)]
 struct Set {

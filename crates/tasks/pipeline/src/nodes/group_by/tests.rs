@@ -6,10 +6,9 @@ use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::{Group, GroupBy};
 use crate::node::Definition;
+use model::units::SECOND;
 use model::{Name, TagSet, Time};
 use proptest::prelude::*;
-
-const SECOND: Time = 1_000_000_000;
 
 struct Points {
     group: Group,

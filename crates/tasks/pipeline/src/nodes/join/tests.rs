@@ -10,10 +10,9 @@ use crate::group::GroupBy;
 use crate::node::Definition;
 use crate::node::Turn;
 use ::model::Value;
+use model::units::SECOND;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-
-const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Debug)]
 struct Setup {

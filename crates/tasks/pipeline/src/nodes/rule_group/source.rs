@@ -11,6 +11,7 @@ use crate::reasons::NodeError;
 use crate::rule_state::evaluation::{Part, ResultAlert, RuleResult};
 use crate::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use crate::state::States;
+use model::units::MILLISECOND;
 use model::{TagSet, Time};
 use prometheus_rules::Rules;
 use serde::{Deserialize, Serialize};
@@ -20,8 +21,6 @@ use std::sync::Arc;
 /// Indexes of the counters.
 const EVALUATIONS: usize = 0;
 const MISSED: usize = 1;
-
-const MILLISECOND: i64 = 1_000_000;
 
 pub(super) struct Source {
     rules: Arc<Rules>,

@@ -10,6 +10,7 @@ use crate::rule_state::evaluation::{Fault, Part, ResultAlert, RuleResult};
 use crate::rule_state::status::GroupStatus;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
+use model::units::MINUTE;
 use model::{Level, Purpose, TagSet, Time};
 use prometheus_rules::RuleFile;
 use prometheus_rules::results::selector;
@@ -17,8 +18,6 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use test_support::chance::Chance;
-
-const MINUTE: i64 = 60_000_000_000;
 
 /// A shard with one group that runs every minute.
 struct Ruler {

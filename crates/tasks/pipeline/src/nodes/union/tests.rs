@@ -7,10 +7,9 @@ use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
 use crate::node::{Definition, Turn};
 use model::Time;
+use model::units::SECOND;
 use proptest::prelude::*;
 use std::collections::VecDeque;
-
-const SECOND: Time = 1_000_000_000;
 
 #[derive(Clone, Debug)]
 struct Setup {

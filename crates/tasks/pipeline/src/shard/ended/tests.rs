@@ -5,11 +5,11 @@ use crate::fixture::{Store, task};
 use crate::task::RestoredLevels;
 use crate::{Effects, Shard};
 use model::ended::{CONFIRMED, FIELD, SUSPECTED};
+use model::units::SECOND;
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Time, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const SECOND: i64 = 1_000_000_000;
 const ALERT: &str = r#"|alert().id('{{ .Group }}').crit(lambda: "v" > 0).stateChangesOnly().topic('t')"#;
 
 struct Fixture {

@@ -6,13 +6,13 @@ use crate::fixture::{Store, task};
 use crate::idle::Lifetimes;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
+use model::units::SECOND;
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Time, Value};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tick::{Mode, TaskType};
 
-const SECOND: i64 = 1_000_000_000;
 const START: Time = 1_700_000_000 * SECOND;
 const SCRIPT: &str = "stream|from().groupBy('h').groupTTL(60s)\
     |stateCount(lambda: TRUE)|groupBy('h', 'r')|stateCount(lambda: TRUE).as('fine')|httpOut('o')";

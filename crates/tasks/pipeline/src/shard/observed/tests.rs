@@ -9,12 +9,12 @@ use crate::observation::GroupSelector;
 use crate::observed::Gap;
 use crate::task::RestoredLevels;
 use crate::{Effects, Lifetimes, Server, Shard, Task};
+use model::units::SECOND;
 use model::{Column, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tick::{Mode, TaskType};
 
-const SECOND: i64 = 1_000_000_000;
 const DEADMAN: &str = "deadman(0.0, 4s)";
 const NOTHING: [&str; 0] = [];
 

@@ -6,12 +6,11 @@ use crate::fixture::{Store, task};
 use crate::summary::{Readings, Record, Summary};
 use crate::task::RestoredLevels;
 use crate::{Effects, Shard};
+use model::units::{HOUR, MINUTE};
 use model::{Column, Entry, Level, Origin, Series, SourceRun, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const MINUTE: i64 = 60_000_000_000;
-const HOUR: i64 = 60 * MINUTE;
 const START: Time = 480_000 * HOUR;
 const HOSTS: u32 = 3;
 const SCRIPT: &str = r#"stream|from().groupBy('h')|where(lambda: "v" > 0.0)|eval(lambda: "v").as('v')

@@ -16,10 +16,10 @@ use alerting::rejoin::Report;
 use alerting::results::{Content, Outcome, PlanResult};
 use alerting::{Alert, Order, Orphan};
 use catalog::{Catalog, Command, Member, MemberStatus, OutboxLimits};
+use model::units::SECOND;
 use model::{Event, Name, TagSet, Time};
 use std::sync::Arc;
 
-const SECOND: Time = 1_000_000_000;
 const MEMBERS: u64 = 3;
 
 pub struct Generator(Draw);
