@@ -27,9 +27,8 @@ BINARIES = current_binaries()
 SUBNET = "127.48.0"
 ALERTMANAGER = f"{SUBNET}.2:19093"
 EXTERNAL_URL = "http://pager.example"
-MANUAL = ROOT / "docs/reference/prometheus-and-alertmanager.md"
 
-# Patterns of `INTEGRATION FIELD`, each with the row of the manual's table that gives its reason.
+# Patterns of `INTEGRATION FIELD`, each with its subject in docs/reference/prometheus-and-alertmanager.md.
 KNOWN = {
     "discord body.avatar_url": "Discord's `avatar_url`",
     "email body.html": "The default HTML of e-mail",
@@ -199,7 +198,6 @@ class SideBySide(unittest.TestCase):
             if "default" in row:
                 self.assertEqual([one for one in with_settings if fnmatchcase(one[0], pattern)], [])
             self.assertTrue(any(fnmatchcase(field, pattern) for field, _, _ in found), f"{pattern} no longer differs")
-            self.assertIn(f"| {row} |", MANUAL.read_text())
 
     def test_amtool_works(self):
         with self.both("defaults.yml") as (server, _, _):

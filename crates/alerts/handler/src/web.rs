@@ -457,6 +457,7 @@ pub(crate) fn rows(rows: &[Row]) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use http_client::clip;
 
     #[test]
     fn long_ids_stay_different() {

@@ -353,6 +353,6 @@ mod tests {
                 "{service}");
         }
 
-        assert_matches!(find(&config, "dns", "off", Wanted::default()), Err(DiscovererError::Disabled));
+        assert!(matches!(find(&config, "dns", "off", Wanted::default()), Err(DiscovererError::Disabled)));
     }
 }

@@ -260,7 +260,7 @@ async fn a_log_from_before_raft_continues_as_a_group_of_one() {
     group.stop().await;
     // A member that has lost its saved state must not start.
     *notes.saved.lock() = None;
-    assert_matches!(home.start(3, &notes).await, Err(Error::Behind { group: 3, .. }));
+    assert!(matches!(home.start(3, &notes).await, Err(Error::Behind { group: 3, .. })));
 
     raft::forget(&home.log, &home.state, 3).unwrap();
     let group = home.start(3, &notes).await.unwrap();

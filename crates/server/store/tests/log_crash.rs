@@ -238,7 +238,7 @@ fn a_hole_in_an_earlier_unflushed_segment_cuts_the_later_ones() {
     fs::write(&paths[1], &bytes).unwrap();
 
     let refused = Log::open(copied.path(), options(4096));
-    assert_matches!(refused, Err(Error::Corrupt { path, .. }) if path == paths[1]);
+    assert!(matches!(refused, Err(Error::Corrupt { path, .. }) if path == paths[1]));
 
     pretend_restart(copied.path());
     let (log, recovery) = open_with(copied.path(), 4096);
@@ -262,7 +262,7 @@ fn a_missing_segment_is_named() {
     let missing = segments(dir.path()).swap_remove(1);
     fs::remove_file(&missing).unwrap();
     let opened = Log::open(dir.path(), options(4096));
-    assert_matches!(opened, Err(Error::Corrupt { path, .. }) if path == missing);
+    assert!(matches!(opened, Err(Error::Corrupt { path, .. }) if path == missing));
 }
 
 #[test]
@@ -304,5 +304,5 @@ fn another_version_of_the_format_is_refused() {
     fs::write(&path, bytes).unwrap();
 
     let refused = Log::open(dir.path(), options(4096));
-    assert_matches!(refused, Err(Error::Version { found, wanted: 1, .. }) if found == "2");
+    assert!(matches!(refused, Err(Error::Version { found, wanted: 1, .. }) if found == "2"));
 }

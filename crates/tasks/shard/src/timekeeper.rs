@@ -197,7 +197,6 @@ impl Timekeeper {
 mod tests {
     use super::*;
     use model::units::SECOND;
-    use std::assert_matches;
 
     const START: Time = 100_000 * SECOND;
 
@@ -236,7 +235,7 @@ mod tests {
             keeper.note_available(now.instant);
 
             let entry = keeper.next_entry(now, START, Occasion::Poll).expect("an entry");
-            assert_matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed);
+            assert!(matches!(&entry, TaskEntry::Time(time) if time.unobserved == elapsed));
             keeper.note_refused(&entry);
         }
     }

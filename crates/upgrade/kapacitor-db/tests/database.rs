@@ -98,7 +98,7 @@ fn other_files_are_refused() {
     std::fs::write(file.path(), example(false, 100)).expect("written");
     let kapacitor = File::open(file.path()).expect("a file");
     kapacitor.try_lock().expect("a lock");
-    assert_matches!(Bolt::open(file.path()), Err(Error::InUse));
+    assert!(matches!(Bolt::open(file.path()), Err(Error::InUse)));
 }
 
 #[test]

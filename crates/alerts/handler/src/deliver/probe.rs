@@ -1,8 +1,8 @@
 //! Test notifications for the handlers of topics and the integrations of the routing tree.
 
-use super::{Deliverer, runner};
+use super::{Deliverer, attempt};
 use crate::clock::wall_clock;
-use crate::{Retry, service_test};
+use crate::{Retry, sample};
 use alert_types::{Delivery, EventKey, HandlerSpec, ReceiverKind};
 use model::{Event, EventState, Identity, Level, Name, TagSet};
 use routing::{Notification, RoutedAlert};
@@ -20,7 +20,7 @@ impl Deliverer {
             return Err(unusable.why.clone());
         }
 
-        let sample = service_test::sample();
+        let sample = sample::delivery();
         let now = wall_clock();
 
         // The time gives each test its own idempotency key.
@@ -68,6 +68,6 @@ impl Deliverer {
         self.shared.gate.require_open()?;
 
         // Without the fallback, which would hide a refusal.
-        runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
+        attempt::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
     }
 }

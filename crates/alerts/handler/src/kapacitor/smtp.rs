@@ -1,6 +1,6 @@
 //! `smtp`: the event's message and details as an e-mail.
 
-use super::{HandlerKind, Method};
+use super::{HandlerKind, Method, Start, Target};
 use crate::client::{BuildResult, Retry, disabled};
 use crate::fallback::summary;
 use crate::links::LABEL;
@@ -9,7 +9,6 @@ use crate::markup::text_to_html;
 use crate::messages::email::{self, Mail};
 use crate::options::{CheckedOptions, append, strings};
 use crate::origins::has_no_task;
-use crate::sample::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::{DeliveryError, Services};
 use alert_types::Delivery;

@@ -127,10 +127,7 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
     let is_sending = !declares_too_long || !call.parts.headers.contains_key(EXPECT);
     let needs_drain = matches!(
         refusal,
-        Refusal::TooLong(_)
-            | Refusal::Gzip(_)
-            | Refusal::Encoding(_)
-            | Refusal::NoMemory(BudgetError::TooLarge { .. })
+        Refusal::TooLong(_) | Refusal::Gzip(_) | Refusal::NoMemory(BudgetError::TooLarge { .. })
     );
     if is_sending && needs_drain {
         call.memory.release();

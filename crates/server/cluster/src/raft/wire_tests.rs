@@ -1,6 +1,5 @@
 //! Messages read as they were written, and no input makes a member panic.
 
-use std::assert_matches;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -164,8 +163,8 @@ proptest! {
 fn a_snapshot_has_an_end() {
     let mut data = vec![wire::PIECE_DATA];
     data.extend_from_slice(b"state");
-    assert_matches!(wire::decode_piece(data.into()), Ok(Piece::Data(data)) if data == "state");
-    assert_matches!(wire::decode_piece(wire::encode_end(5)), Ok(Piece::End(5)));
+    assert!(matches!(wire::decode_piece(data.into()), Ok(Piece::Data(data)) if data == "state"));
+    assert!(matches!(wire::decode_piece(wire::encode_end(5)), Ok(Piece::End(5))));
     assert!(wire::decode_piece(Bytes::from_static(b"\x01\x05")).is_err());
     assert!(wire::decode_piece(Bytes::new()).is_err());
 }

@@ -10,7 +10,7 @@ use crate::group::GroupBy;
 use crate::node::Definition;
 use crate::node::Turn;
 use ::model::Value;
-use model::units::SECOND;
+use ::model::units::SECOND;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
