@@ -91,7 +91,7 @@ receivers: [{name: r, opsgenie_configs: [{api_url: 'http://127.0.0.1:1', api_key
     let apply =
         |tree: &str| site.try_kapacitor(&["routes", "apply", &site.save("in/routes/alertmanager.yml", tree)]);
     let has_urgency = |urgency: &str| {
-        let tree: serde_json::Value =
+        let tree: Value =
             serde_json::from_str(&server.request("GET", "/kapacitor/v1/alerts/routes", "").body).unwrap();
         tree["default-urgency"] == urgency
     };
