@@ -44,11 +44,9 @@ pub enum Failure {
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         match &error {
-            // An older server, or Kapacitor, has no such routes.
+            // Kapacitor has no such routes.
             ClientError::Refused { status: StatusCode::NOT_FOUND, cause: Cause::UnknownRoute, .. } => {
-                Failure::Failed(
-                    "the server has no cluster API: it is not Farad, or is an old version".to_owned(),
-                )
+                Failure::Failed("the server has no cluster API: it is not Farad".to_owned())
             }
             _ => Failure::Failed(error.to_string()),
         }

@@ -112,6 +112,7 @@ fn typing_errors_that_alertmanager_accepts_are_warnings_with_line_and_cause() {
         ),
         ("", "telegram_configs: [{bot_token: '${TOKEN}', chat_id: 1}]", "looks like a placeholder"),
         ("", "pagerduty_configs: [{routing_key: a, links: [{text: a}]}]", "href is missing"),
+        ("", "rocketchat_configs: [{token: a, token_id: b, fields: [{title: a}]}]", "value is missing"),
         ("", "pagerduty_configs: [{routing_key: a, severity: high}]", "expected one of critical"),
     ] {
         let text = format!(

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 const URGENCY_MISSING: &str = "the current tree takes the default severity and priority from an alert's level, and this one \
-    would lower them: add the line default_urgency: level to keep them, or default_urgency: alertmanager to confirm the change";
+    may lower them: add the line default_urgency: level to keep them, or default_urgency: alertmanager to confirm the change";
 
 pub struct AppliedRoutes {
     /// Whether the tree differs from the previous one.

@@ -123,18 +123,11 @@ fn details(s: &Settings<'_>) -> Setting<Value> {
 }
 
 fn link(s: &Settings<'_>) -> Setting<Link> {
-    warn_if_missing(s, "href");
+    s.warn_if_missing("href");
     setting!(Link { href: s.text("href", ""), text: s.text("text", "") })
 }
 
 fn image(s: &Settings<'_>) -> Setting<Image> {
-    warn_if_missing(s, "src");
+    s.warn_if_missing("src");
     setting!(Image { src: s.text("src", ""), alt: s.text("alt", ""), href: s.text("href", "") })
-}
-
-/// Alertmanager accepts a link or image without an address, and leaves it out.
-fn warn_if_missing(s: &Settings<'_>, key: &str) {
-    if s.own.filled(key).is_none() {
-        s.own.warn(&[], format_args!("{key} is missing"));
-    }
 }

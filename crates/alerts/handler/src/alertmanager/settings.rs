@@ -53,6 +53,13 @@ impl<'a> Settings<'a> {
         url
     }
 
+    /// For the key of a link, image or field. Alertmanager accepts some of these without it, and the entry is left out.
+    pub fn warn_if_missing(&self, key: &str) {
+        if self.own.filled(key).is_none() {
+            self.own.warn(&[], format_args!("{key} is missing"));
+        }
+    }
+
     /// Warns if the service at `url` has ended, or is about to.
     pub fn warn_if_ended(&self, url: &str) {
         if let Some(warning) = crate::deprecation::of_url(url) {

@@ -78,7 +78,7 @@ fn endpoint(s: &Settings<'_>) -> (String, String) {
 /// The fields of an attachment. One without a value is left out.
 pub(super) fn fields(s: &Settings<'_>, markup: Markup, are_short: bool) -> Setting<Vec<Field>> {
     let field = |field: &Settings<'_>| {
-        field.own.required("value");
+        field.warn_if_missing("value");
         setting!(Field {
             title: field.optional("title", "").escaped(markup, CHARS_MAX),
             value: field.optional("value", "").escaped(markup, CHARS_MAX).if_filled(),

@@ -6,7 +6,7 @@ use config::tables::Dns;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{ResolverConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
-use hickory_resolver::proto::rr::{RData, Record};
+use hickory_resolver::proto::rr::{Name, RData, Record};
 use hickory_resolver::system_conf::read_system_conf;
 use std::collections::BTreeMap;
 use std::io;
@@ -89,6 +89,8 @@ async fn services(name: &str, config: ResolverConfig, options: ResolverOpts) -> 
 
     let mut outcome = Ok(Vec::new());
     for candidate in candidates {
+        // The strict form refuses an underscore within a label, as in `node_exporter.service.consul`.
+        let candidate = Name::from_str_relaxed(&candidate).map_err(io::Error::other)?;
         match resolver.srv_lookup(candidate).await {
             Ok(found) => return Ok(found.answers().iter().filter_map(target).collect()),
             Err(error) if error.is_no_records_found() => {}
@@ -157,7 +159,7 @@ mod tests {
         assert_eq!(names.refresh(later).await, ["failing", "moved"]);
     }
 
-    /// Returns the port of a name server that knows `_http._tcp.a`, and fails for `_failing._tcp.a`.
+    /// Returns the port of a name server that knows `_http._tcp.a` and `my_app.a`, and fails for `_failing._tcp.a`.
     async fn name_server() -> u16 {
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
         let port = socket.local_addr().expect("an address").port();
@@ -167,7 +169,7 @@ mod tests {
             while let Ok((length, client)) = socket.recv_from(&mut query).await {
                 let question = &query[12..length];
                 let (code, records, answer): (u8, u8, &[u8]) = match &question[..question.len() - 4] {
-                    b"\x05_http\x04_tcp\x01a\0" => (0, 1, RECORD),
+                    b"\x05_http\x04_tcp\x01a\0" | b"\x06my_app\x01a\0" => (0, 1, RECORD),
                     b"\x08_failing\x04_tcp\x01a\0" => (2, 0, b""),
                     _ => (3, 0, b""),
                 };
@@ -191,6 +193,7 @@ mod tests {
 
         let look_up = async |name| services(name, config.clone(), options.clone()).await;
         assert_eq!(look_up("_http._tcp").await.expect("records"), ["web01.a:9100"]);
+        assert_eq!(look_up("my_app").await.expect("records"), ["web01.a:9100"]);
         assert_eq!(look_up("_other._tcp").await.expect("no such name"), [""; 0]);
         assert!(look_up("_failing._tcp").await.is_err());
     }

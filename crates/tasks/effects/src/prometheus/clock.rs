@@ -51,8 +51,8 @@ impl StoreClock {
         }
     }
 
-    /// A `Date` that agrees with this member's clock settles the comparison. One that differs proves nothing, because a proxy
-    /// may have set it.
+    /// At the start, the clock counts as wrong only if both the header `Date` and the time of a result say so. A proxy may have
+    /// set the header, and a store may give the wrong unit to that time.
     async fn first_lead(&self, slot: Time, own: Setting, clock: &WallClock, routes: &Arc<Routes>) -> i64 {
         let Some(reply) = routes.probe_any().await else { return 0 };
 
@@ -72,7 +72,7 @@ impl StoreClock {
         routes: &Arc<Routes>,
     ) -> Result<Comparison, Fault> {
         let sent_at = clock.now();
-        let store_time = time_of_store(routes).await?.unwrap_or(sent_at);
+        let store_time = time_of_store(routes).await?.unwrap_or(sent_at.saturating_sub(last.lead));
 
         // The store has read its clock at some moment of the request.
         let own_time = store_time.max(sent_at).min(clock.now());
