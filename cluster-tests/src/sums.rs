@@ -189,7 +189,7 @@ pub fn storm(run: &Run, number: u64, alerts: u64) -> Outcome {
 /// Waits until every replica has a checkpoint with all that is committed by now.
 pub fn checkpointed(cluster: &Cluster) -> Outcome {
     let commits = |shard: u32| -> Result<f64, String> {
-        let group = format!("farad_raft_commit_index{{group=\"shard-{shard}\"}}");
+        let group = format!("farad_raft_log_commit_index{{group=\"shard-{shard}\"}}");
         let mut last = 0_f64;
         for member in cluster.running_members() {
             last = last.max(member.metric(&group)?);

@@ -145,9 +145,7 @@ fn a_changed_secret_is_applied_and_never_printed() {
     std::fs::remove_file(site.path("key")).unwrap();
     assert_eq!(site.kapacitor(&["vet", "-pedantic", &site.path("in").display().to_string()]), "");
     site.save("in/routes/tree.yml", &tree.replace("receiver: r", "receiver: nobody"));
-    assert!(
-        site.kapacitor(&["vet", "-strict", &site.path("in").display().to_string()]).contains("\"nobody\"")
-    );
+    assert!(site.kapacitor(&["vet", &site.path("in").display().to_string()]).contains("\"nobody\""));
     assert!(!site.try_kapacitor(&["vet", &site.path("in/routes/tree.yml").display().to_string()]).success);
     let exposed =
         site.save("handlers/h.yaml", "{topic: t, id: h, kind: slack, secrets: {channel: {env: HOME}}}");

@@ -136,7 +136,7 @@ fn variables_rows_and_keys_that_nothing_reads_are_named() {
         "{template-id: silent_host, dbrps: [{db: db, rp: rp}], vars: {perod: {type: duration, value: 1m}}}";
     let file = site.save("tasks/t.yaml", task);
     let warning = "no variable \"perod\"; did you mean \"period\"?";
-    assert!(site.kapacitor(&["vet", "-strict", &file]).contains(warning));
+    assert!(site.kapacitor(&["vet", &file]).contains(warning));
     assert!(site.try_kapacitor(&["apply", "-f", &file]).stderr.contains(warning));
     assert!(site.kapacitor(&["show", "t"]).contains(warning));
 }

@@ -191,7 +191,11 @@ fn cycles(source: &dyn Fn(&str) -> String) -> Vec<String> {
 }
 
 pub(crate) fn cycles_of(package: &str) -> Vec<String> {
-    let found = cycles(&|file| read(&package_directory(package).join("src").join(file)));
+    let source = package_directory(package).join("src");
+    let found = cycles(&|file| {
+        let path = source.join(file);
+        read(&if path.exists() { path } else { path.with_extension("").join("mod.rs") })
+    });
     found.into_iter().map(|cycle| format!("{package}: {cycle}")).collect()
 }
 

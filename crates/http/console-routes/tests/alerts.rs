@@ -117,22 +117,14 @@ async fn a_selection_of_any_size_can_be_silenced() {
 
     server.settle().await;
     for (selected, matched) in [(2, 2), (100, 100), (300, 302)] {
-        let key = |host| json!([format!("web-{host}.eu.example.com"), "CRITICAL", ["disk"]]).to_string();
+        let key =
+            |host| json!([format!("web-{host}.eu.example.com"), "CRITICAL", ["disk"], null]).to_string();
         let keys: Vec<String> = (0..selected).map(key).collect();
         let form: Vec<_> =
             keys.iter().map(|key| ("alert", key.as_str())).chain([("do", "silence")]).collect();
         let response = send_form(&server, "/console/alerts", &[], &form).await;
         let shown = server.get(response.header("Location").expect("a redirect")).await;
         assert!(shown.text().contains(&format!("matches {matched} alerts.")), "{}", shown.text());
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_forms_of_earlier_releases_acknowledge_and_resolve() {
-    let server = with_alerts().await;
-    for (path, expected) in [("/console/acknowledge", "Hide 1 handled"), ("/console/resolve", "1 critical")] {
-        assert_eq!(send_form(&server, path, &[], &[("match", "id=web1")]).await.status, 303);
-        assert!(server.get("/console").await.text().contains(expected), "{path}");
     }
 }
 

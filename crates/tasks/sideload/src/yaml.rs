@@ -2,9 +2,12 @@
 
 use files::{Document, SyntaxError};
 
-/// Kapacitor reads `1_000.5` and `08` as numbers, whereas the YAML library reads them as strings.
 pub(crate) fn parse(text: &str) -> Result<Document, SyntaxError> {
+    // Kapacitor ignores what follows the end of the document.
+    let text = text.find("\n...\n").map_or(text, |end| &text[..=end]);
     let mut document = Document::from_yaml(text)?;
+
+    // Kapacitor reads `1_000.5` and `08` as numbers, whereas the YAML library reads them as strings.
     for (key, rest) in text.lines().filter_map(|line| line.split_once(": ")) {
         let Some(value) = document.values.get_mut(key.trim().trim_matches(['"', '\''])) else { continue };
 
