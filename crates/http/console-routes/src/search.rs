@@ -84,9 +84,13 @@ impl Term {
 }
 
 impl Search {
-    /// Reads the parameter `q`.
+    /// Reads `q`, and the matchers in `match`, which a link to Alertmanager's page of alerts brings.
     pub fn of(query: &Query) -> Search {
-        let terms: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
+        let mut terms: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
+        terms.extend(query.all("match").filter(|expression| !expression.is_empty()).map(|expression| {
+            Matcher::parse(expression).as_ref().map_or_else(|_| expression.to_owned(), text)
+        }));
+
         let mut search = Search { text: terms.join(" "), terms: Vec::new(), errors: Vec::new() };
         if terms.len() > TERMS_MAX {
             search.errors.push(format!("Enter at most {TERMS_MAX} search terms."));
