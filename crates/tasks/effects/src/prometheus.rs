@@ -14,6 +14,7 @@ mod read_back;
 mod recording;
 mod remote_write;
 mod response;
+mod result_log;
 mod routes;
 mod store;
 mod writes;

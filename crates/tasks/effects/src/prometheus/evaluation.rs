@@ -5,22 +5,17 @@ use super::alerting::AlertingRule;
 use super::context::{Context, TEXT_BYTES_MAX};
 use super::doubt::Slot;
 use super::recording::Recorder;
+use super::result_log::ResultLog;
 use crate::Effects;
 use model::{TagSet, Time};
 use pipeline::node::Call;
 use pipeline::rule_state::assessment::{Assessment, Remarks};
-use pipeline::rule_state::evaluation::{Fault, Part, ResultAlert, RuleResult};
+use pipeline::rule_state::evaluation::{Fault, ResultAlert, RuleResult};
 use pipeline::rule_state::status::GroupStatus;
 use prometheus_rules::{RuleKey, Rules};
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::mpsc::{self, Receiver, Sender};
-use tokio::time::{Instant, timeout_at};
-
-/// The results so far are logged once they have this size, or have waited this long for a slow rule.
-const PART_BYTES: usize = 4 << 20;
-const PART_AGE: Duration = Duration::from_secs(1);
+use tokio::time::Instant;
 
 pub(super) struct Evaluation<'a> {
     pub effects: &'a Effects,
@@ -34,8 +29,8 @@ pub(super) struct Evaluation<'a> {
 
 impl Evaluation<'_> {
     pub async fn run(self) {
-        let (results, received) = mpsc::channel(1);
-        tokio::join!(self.evaluate(results), self.log_results(received));
+        let results = ResultLog::new(self.effects, self.call);
+        results.collect(self.evaluate(&results)).await;
     }
 
     /// Also returns the lead of the slot's time over the store's clock.
@@ -45,12 +40,12 @@ impl Evaluation<'_> {
         Ok((store, store.clock.lead_of(self.time, &self.effects.home.clock, &store.routes).await?))
     }
 
-    async fn evaluate(&self, results: Sender<RuleResult>) {
+    async fn evaluate(&self, results: &ResultLog<'_>) {
         let (store, clock_lead) = match self.store().await {
             Ok(found) => found,
             Err(fault) => {
                 for (key, _) in self.rules.iter() {
-                    drop(results.send(self.result(key, Instant::now(), Err(fault.clone()), None)).await);
+                    results.add(self.result(key, Instant::now(), Err(fault.clone()), None)).await;
                 }
                 return;
             }
@@ -75,11 +70,9 @@ impl Evaluation<'_> {
         let record_alerts = async {
             let started = Instant::now();
             let written = recorder.record_alerts(self.alert_series).await;
-            drop(
-                results.send(self.result(RuleKey::ALERTS, started, written.map(|()| Vec::new()), None)).await,
-            );
+            results.add(self.result(RuleKey::ALERTS, started, written.map(|()| Vec::new()), None)).await;
         };
-        let run_rules = self.run_rules(&context, &recorder, &results);
+        let run_rules = self.run_rules(&context, &recorder, results);
 
         if rules.iter().any(|rule| rule.expr.contains("ALERTS")) {
             record_alerts.await;
@@ -91,7 +84,7 @@ impl Evaluation<'_> {
         self.effects.retire_series(&self.call.task, self.time, |key| self.rules.name(key).is_some());
     }
 
-    async fn run_rules(&self, context: &Context<'_>, recorder: &Recorder<'_>, results: &Sender<RuleResult>) {
+    async fn run_rules(&self, context: &Context<'_>, recorder: &Recorder<'_>, results: &ResultLog<'_>) {
         // Later rules must know how the recording rules have fared in this evaluation.
         let mut group = Cow::Borrowed(self.previous);
         if !context.recorded.is_empty() {
@@ -115,7 +108,7 @@ impl Evaluation<'_> {
                 result
             };
 
-            if results.send(result).await.is_err() {
+            if !results.add(result).await {
                 return;
             }
         }
@@ -144,34 +137,4 @@ impl Evaluation<'_> {
         let duration = i64::try_from(started.elapsed().as_nanos()).unwrap_or(i64::MAX);
         RuleResult { key, duration, alerts, remarks }
     }
-
-    /// Logs the results in parts. Returns early if another member has taken over the shard.
-    async fn log_results(&self, mut results: Receiver<RuleResult>) {
-        loop {
-            let (part, is_last) = next_part(&mut results).await;
-            if !self.effects.respond(self.call, is_last, part.encode()).await || is_last {
-                return;
-            }
-        }
-    }
-}
-
-/// Also returns whether it is the last one.
-async fn next_part(results: &mut Receiver<RuleResult>) -> (Part, bool) {
-    let mut part = Part::default();
-    let mut bytes = 0;
-    let mut next = results.recv().await;
-    let deadline = Instant::now() + PART_AGE;
-
-    while let Some(result) = next {
-        bytes += result.alerts.iter().flatten().map(ResultAlert::bytes).sum::<usize>();
-        part.0.push(result);
-        if bytes >= PART_BYTES {
-            return (part, false);
-        }
-
-        let Ok(received) = timeout_at(deadline, results.recv()).await else { return (part, false) };
-        next = received;
-    }
-    (part, true)
 }

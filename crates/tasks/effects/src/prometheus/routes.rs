@@ -176,7 +176,9 @@ impl Routes {
         while let Some(route) = routes.pop_front() {
             let sent = tokio::select! {
                 sent = self.send(route, request) => sent,
-                () = self.outdone(route, &routes) => Err(Fault::of_store("the store does not respond")),
+                () = self.outdone(route, &routes), if !routes.is_empty() => {
+                    Err(Fault::of_store("the store does not respond"))
+                }
             };
 
             // A relay would get the same reply.
@@ -269,7 +271,7 @@ impl Routes {
     async fn outdone(&self, route: Route, others: &VecDeque<Route>) {
         loop {
             sleep(PROBE_INTERVAL).await;
-            if others.is_empty() || self.has_just_replied(route) || self.responds(route).await {
+            if self.has_just_replied(route) || self.responds(route).await {
                 continue;
             }
             if join_all(others.iter().map(|other| self.responds(*other))).await.contains(&true) {
