@@ -219,7 +219,7 @@ async fn serve(
         let gated = engine.clone();
         let watched = engine.clone();
         let is_working = move || backend.accepts_writes() && !watched.has_lost_duties();
-        engine.host.spawn(heartbeat.run(is_working, move || gated.withholds_heartbeat()));
+        engine.spawn(heartbeat.run(is_working, move || gated.withholds_heartbeat()));
     }
 
     let (stop, stopped) = tokio::sync::watch::channel(false);

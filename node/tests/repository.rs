@@ -7,7 +7,7 @@ use std::process::Command;
 use test_support::checkout::{package_directory, root};
 
 /// The packages in the order of the data flow. Each may use only those before it.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member inspect notifier isolation test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 10] = [

@@ -26,7 +26,6 @@ mod unlisted;
 pub use endings::{Orphan, resolved_state};
 pub use on_call::ACKS_MAX;
 pub use tasks::TaskChange;
-pub use trial::Trial;
 
 use crate::Hold;
 use crate::outbox::{DroppedDelivery, OutboxLimits};

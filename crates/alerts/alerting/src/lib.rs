@@ -1,47 +1,34 @@
 //! Alerts, and who is notified of them (`docs/internals/alerting.md`).
 //!
-//! [`Alerting`] holds the replicated facts, and the module `apply` changes them. [`plan`](plan::plan) decides what a receiver
-//! needs. It runs only on the member that owns the receiver, in a [`Planner`], and only its results are replicated.
+//! [`Facts`] are replicated. The module `apply` changes them, and can see nothing else. [`Alerting`] adds what only one member
+//! knows. From both, [`plan`](plan::plan) decides what a receiver needs. It runs only on the member that owns the receiver, in
+//! a [`Planner`], and only its results are replicated.
 
 mod apply;
-pub mod capacity;
-mod displaced;
-pub mod downtime;
 mod error;
 pub mod explain;
-pub mod groups;
+mod facts;
 pub mod health;
-pub mod hold;
-mod indexed;
-mod invariants;
-mod key;
-pub mod log;
-pub mod marks;
-pub mod outbox;
+mod local;
 pub mod plan;
 pub mod planner;
-pub mod received;
-pub mod record;
-pub mod rejoin;
-pub mod resets;
-pub mod results;
-pub mod scripts;
-mod state;
-pub mod subscription;
-mod topic;
-mod topics;
-pub mod view;
 
 pub use apply::{
-    ACKS_MAX, ApplyContext, Decision, Disposition, Orphan, QueueChanges, TaskChange, TopicDecision, Trial,
-    Verdict, resolved_state,
+    ACKS_MAX, ApplyContext, Decision, Disposition, Orphan, QueueChanges, TaskChange, TopicDecision, Verdict,
+    resolved_state,
 };
 pub use error::Error;
-pub use hold::{Hold, HoldScope};
-pub use key::AlertKey;
-pub use marks::Order;
+pub use facts::hold::Hold;
+pub use facts::key::AlertKey;
+pub use facts::marks::Order;
+pub use facts::record::Alert;
+pub use facts::topic::{RECOVERED_MAX, Topic, TopicDefinition};
+pub use facts::topics::Topics;
+pub use facts::trial::Trial;
+pub use facts::{
+    Changes, Facts, capacity, groups, hold, log, marks, outbox, received, record, rejoin, resets, results,
+    scripts, subscription,
+};
+pub use local::holds::HoldScope;
+pub use local::{Alerting, downtime, view};
 pub use planner::Planner;
-pub use record::Alert;
-pub use state::{Alerting, Changes};
-pub use topic::{RECOVERED_MAX, Topic, TopicDefinition};
-pub use topics::Topics;

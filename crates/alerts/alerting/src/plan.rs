@@ -189,7 +189,7 @@ impl Context<'_> {
     }
 
     fn downtime_hold(&self, state: &Alerting, alert: &Alert) -> Option<Hold> {
-        state.downtime?;
+        state.local.downtime?;
         state.downtime_hold(alert, self.latest_report(alert), self.now)
     }
 

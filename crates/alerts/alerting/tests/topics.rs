@@ -82,7 +82,8 @@ fn recovered_alerts_are_evicted_first_and_then_the_oldest() {
     for (id, level) in [("old", Critical), ("new", Critical), ("recovered", Ok)] {
         report(&mut state, id, level, |_| ());
     }
-    state.forget_alerts(state.topics.bytes() as u64 / 2);
+    let half = state.topics.bytes() as u64 / 2;
+    state.forget_alerts(half);
     assert_eq!(state.topics.ids("t"), ["new".into()]);
 }
 

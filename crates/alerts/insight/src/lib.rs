@@ -12,15 +12,10 @@ pub use timeline::timeline;
 pub use why::{RuleScope, tag_matchers, why, why_all};
 
 use engine::Engine;
-use engine::summaries::{GetSummary, TaskSummary, gather};
+use engine::summaries::TaskSummary;
 use jiff::Timestamp;
 use model::Time;
 use model::units::{MINUTE, SECOND};
-
-/// A task's summary, gathered from the shards of all members. The request's matchers must be valid.
-pub async fn summary(engine: &Engine, request: &GetSummary) -> TaskSummary {
-    gather(&engine.host, &*engine.membership, request).await
-}
 
 /// Why a summary may lack groups.
 pub fn gaps(engine: &Engine, summary: &TaskSummary) -> Vec<String> {

@@ -154,7 +154,7 @@ async fn explain(
     };
 
     let (view, mut summary, freed) =
-        tokio::join!(engine.task(id), crate::summary(engine, &request), engine.series_freed_at());
+        tokio::join!(engine.task(id), engine.summary(&request), engine.series_freed_at());
     let view = view.ok_or(TaskError::NoTask)?;
 
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };

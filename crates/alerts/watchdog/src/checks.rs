@@ -162,15 +162,15 @@ pub fn egress(engine: &Engine, me: &str) -> Vec<Finding> {
 
 /// This member's disk, if its flushes are slow.
 pub fn slow_disk(engine: &Engine, me: &str) -> Option<Finding> {
-    let Problem { what, advice, .. } = engine.host.slow_disk(me)?;
+    let Problem { what, advice, .. } = engine.slow_disk(me)?;
     let finding = Finding::new(FindingKind::DiskSlow, &[("member", me)], Level::Warning, &what, &advice);
     Some(Finding { tags: finding.tags.with(REPORTER_TAG, me), ..finding })
 }
 
 /// The databases that stream tasks read, each with the InfluxDBs that are expected to forward it.
 fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
-    let tasks = engine.host.router.tasks();
-    let influxdbs = engine.host.effects.influx.load();
+    let tasks = engine.running_tasks();
+    let influxdbs = engine.influxdbs();
     let streams = tasks.iter().filter(|task| task.queries.is_empty());
     let mut read: BTreeSet<Key> = streams.flat_map(|task| task.dbrps.iter().cloned()).collect();
     for target in tasks.iter().flat_map(|task| &task.loopbacks) {

@@ -26,11 +26,11 @@ const DELAYS_PER_WINDOW: u32 = 5;
 pub fn start(engine: &Arc<Engine>, delay: Duration) {
     let interval = (delay / CHECKS_PER_DELAY).clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX);
     let weak = Arc::downgrade(engine);
-    engine.host.spawn(async move {
+    engine.spawn(async move {
         let mut monitor = Monitor::default();
         loop {
             tokio::time::sleep(interval).await;
-            let Some(engine) = weak.upgrade().filter(|engine| !engine.host.is_stopping()) else { return };
+            let Some(engine) = weak.upgrade().filter(|engine| !engine.is_stopping()) else { return };
             match View::of(&engine).await {
                 Some(view) => publish(&engine, monitor.check(&engine, &view, delay).await).await,
                 None => monitor = Monitor::default(),
@@ -54,16 +54,15 @@ impl View {
     async fn of(engine: &Engine) -> Option<View> {
         let view = View::of_catalog(engine, &engine.catalog())?;
         let is_needed = view.has_handlers || !view.firing.is_empty();
-        let has_quorum = !engine.is_isolated() && engine.membership.lost().is_none();
-        (is_needed && has_quorum && engine.membership.ready(Duration::ZERO).await.is_ok()).then_some(view)
+        (is_needed && !engine.is_isolated() && engine.is_caught_up().await).then_some(view)
     }
 
     fn of_catalog(engine: &Engine, catalog: &Catalog) -> Option<View> {
         let topic = catalog.topic(BUILT_IN)?;
-        let replicated = &engine.host.replicated;
-        let is_owner = replicated.owns(catalog, Duty::Topic(BUILT_IN));
-        let me =
-            catalog.member(replicated.me).map_or(&*engine.options().server.hostname, |member| &member.name);
+        let is_owner = engine.owns(catalog, Duty::Topic(BUILT_IN));
+        let me = catalog
+            .member(engine.member_id())
+            .map_or(&*engine.options().server.hostname, |member| &member.name);
         let is_alive = |name: &str| {
             catalog.member_named(name).is_some_and(|member| member.status == MemberStatus::Alive)
         };
@@ -148,7 +147,7 @@ async fn publish(engine: &Engine, mut events: Vec<Event>) {
         |(event, sequence)| Arc::new(Event { identity: Identity { sequence, ..first }, ..event });
     let events = events.into_iter().zip(first.sequence..).map(identified).collect();
 
-    let limits = engine.host.replicated.outbox_limits();
+    let limits = engine.outbox_limits();
     if let Err(error) = engine.propose(Command::PublishEvents { events, now: wall(), limits }).await {
         tracing::warn!(%error, topic = BUILT_IN, "cannot publish alerts about Farad itself; retrying");
     }

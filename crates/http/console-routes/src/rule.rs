@@ -30,7 +30,7 @@ pub async fn list(server: &Server, task: &str, matchers: Vec<String>, limit: usi
         purpose: Purpose::List,
         limit,
     };
-    insight::summary(&server.engine, &request).await
+    server.engine.summary(&request).await
 }
 
 fn state(state: summaries::State) -> State {

@@ -31,7 +31,7 @@ pub(crate) fn serve(listeners: &Arc<Listeners>) {
     listeners.engine.host.calls.serve(
         listeners,
         |own, GetAddress { influxdb, sender, generation }| async move {
-            let clusters = own.engine.host.effects.influx.load_full();
+            let clusters = own.engine.influxdbs();
             let address = clusters.get(&influxdb)?.subscriptions.as_ref()?.address.clone();
             own.addresses.generations.lock().entry(influxdb).or_default().insert(sender, generation);
             own.engine.host.replicated.members_changed.send_replace(());

@@ -95,7 +95,7 @@ impl Listeners {
         named: &NamedCluster,
         settings: &Subscriptions,
     ) -> Option<Problem> {
-        let me = self.engine.host.replicated.me;
+        let me = self.engine.member_id();
         let is_witness = self.engine.catalog().members().any(|member| member.id == me && member.is_witness());
 
         // An InfluxDB that is down is reported elsewhere.

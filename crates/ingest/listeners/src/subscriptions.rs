@@ -127,7 +127,7 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
     let generation = engine::clock::wall();
     let mut has_failed = false;
     while let Some(running) = listeners.upgrade() {
-        if running.engine.host.is_stopping() {
+        if running.engine.is_stopping() {
             return;
         }
 
@@ -152,8 +152,7 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
             continue;
         }
 
-        let call =
-            GetAddress { influxdb: cluster.clone(), sender: running.engine.host.replicated.me, generation };
+        let call = GetAddress { influxdb: cluster.clone(), sender: running.engine.member_id(), generation };
         let topology = running.topology(&call, settings, BTreeSet::new()).await;
         let result = running.synchronize(&cluster, named, settings).await;
         running.engine.remember_influxdb(named);
@@ -198,7 +197,7 @@ async fn topology_changed(
         // Subscribe first, so that a change during the check causes another.
         let mut defined = running.engine.host.replicated.defined.subscribe();
         let mut members = running.engine.host.replicated.members_changed.subscribe();
-        if running.engine.host.is_stopping()
+        if running.engine.is_stopping()
             || running.topology(call, settings, known.responded.clone()).await != *known
         {
             return;
@@ -267,7 +266,7 @@ impl Listeners {
         self.is_unsubscribed.store(!wanted, Relaxed);
         self.engine.ready().await.map_err(Failure::transient)?;
         let mut outcome = Ok(());
-        let clusters = self.engine.host.effects.influx.load_full();
+        let clusters = self.engine.influxdbs();
         for (cluster, named) in clusters.iter() {
             let Some(settings) = &named.subscriptions else { continue };
             if settings.with_tokens {
@@ -348,7 +347,7 @@ impl Listeners {
             return Ok(Vec::new());
         };
 
-        let server = &self.engine.host.options.server;
+        let server = &self.engine.options().server;
         let name = format!("{PREFIX}{}", if id.is_empty() { &server.cluster_id } else { &id });
         let owners = if wanted { self.owners(named, settings, &addresses).await } else { Owners::default() };
         if let Some(conflict) = name_conflict(cluster, named, &existing, &name, &owners).await {
@@ -420,7 +419,7 @@ impl Listeners {
     /// `None` if another member maintains the subscription.
     fn subscribers(&self, cluster: &str, settings: &Subscriptions) -> Option<Subscribers> {
         let catalog = self.engine.catalog();
-        let own = &self.engine.host.options.server.server_id;
+        let own = &self.engine.options().server.server_id;
 
         let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
         let is_standalone = catalog.members().next().is_none();
@@ -433,7 +432,7 @@ impl Listeners {
             });
         }
 
-        if !self.engine.host.replicated.owns(&catalog, Duty::Subscriptions(cluster)) {
+        if !self.engine.owns(&catalog, Duty::Subscriptions(cluster)) {
             return None;
         }
 
@@ -441,14 +440,14 @@ impl Listeners {
         let of_members = catalog.members().map(|member| format!("{PREFIX}{}", member.uuid));
         let members: Vec<&Member> = catalog.members().collect();
         let addresses =
-            self.addresses.of_workers(cluster, &members, self.engine.host.replicated.me, &settings.address);
+            self.addresses.of_workers(cluster, &members, self.engine.member_id(), &settings.address);
         Some(Subscribers { id, addresses, obsolete: removed.chain(of_members).collect() })
     }
 
     /// Opens a UDP port for each [`Place`] of an InfluxDB, reusing the port of an existing subscription if possible. Returns
     /// their URLs, empty on failure.
     fn open_ports(&self, influxdb: &str, places: &[Place], existing: &[Subscription]) -> Vec<String> {
-        let clusters = self.engine.host.effects.influx.load_full();
+        let clusters = self.engine.influxdbs();
         self.subscription_ports.close_outdated(&clusters);
         let named = clusters.get(influxdb).and_then(|named| named.subscriptions.as_ref());
         let Some(settings) = named.filter(|settings| settings.protocol == UDP) else { return Vec::new() };

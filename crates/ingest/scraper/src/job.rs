@@ -156,7 +156,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
     let url = endpoint.url().map_or_default(String::from);
     let history = job.histories.of(TargetId::new(&job.section, &endpoint.tags, url));
 
-    let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };
+    let Some(result) = job.engine.upgrade().map(|engine| engine.own_targets().add()) else { return };
     loop {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };

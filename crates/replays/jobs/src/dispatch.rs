@@ -16,7 +16,7 @@ impl Jobs {
         order: Order,
         limit: Duration,
     ) -> Result<Reply, Failure> {
-        if member == self.engine.host.replicated.me {
+        if member == self.engine.member_id() {
             return match tokio::time::timeout(limit, self.execute(order)).await {
                 Ok(done) => Ok(done?),
                 Err(_) => Err(transient!("it takes more than {limit:?}")),

@@ -208,7 +208,7 @@ impl Jobs {
         self.engine.propose(Command::PutFluxRun { task: id, run: run.clone(), before }).await?;
 
         let host = self.engine.host.clone();
-        self.engine.host.spawn(async move { history::record(&host, id, &run).await });
+        self.engine.spawn(async move { history::record(&host, id, &run).await });
         Ok(())
     }
 

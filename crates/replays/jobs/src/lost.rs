@@ -23,7 +23,7 @@ enum OrphanedJob {
 pub async fn end_lost_jobs(jobs: Weak<Jobs>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let Some(jobs) = jobs.upgrade().filter(|jobs| !jobs.engine.host.is_stopping()) else { return };
+        let Some(jobs) = jobs.upgrade().filter(|jobs| !jobs.engine.is_stopping()) else { return };
         if let Err(error) = jobs.end_lost().await {
             tracing::warn!(%error, "interrupted recordings or replays are still shown as running; retrying");
         }
@@ -56,7 +56,7 @@ impl Jobs {
 
     fn lost_jobs(&self) -> BTreeSet<OrphanedJob> {
         let catalog = self.engine.catalog();
-        let me = self.engine.host.replicated.me;
+        let me = self.engine.member_id();
         let local = &self.local;
         let is_lost =
             |member, status, is_running: bool| member == me && status == JobStatus::Running && !is_running;
@@ -90,7 +90,7 @@ mod tests {
         jobs.recordings_directory().await.expect("a directory");
 
         // Simulates jobs that were committed although their proposer saw an unknown outcome.
-        let member = engine.host.replicated.me;
+        let member = engine.member_id();
         let status = JobStatus::Running;
         let recording = Recording {
             id: "r".into(),

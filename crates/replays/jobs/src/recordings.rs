@@ -53,7 +53,7 @@ impl Jobs {
     /// True if the catalog has a recording or a replay of this member.
     fn has_jobs(&self) -> bool {
         let catalog = self.engine.catalog();
-        let me = self.engine.host.replicated.me;
+        let me = self.engine.member_id();
         catalog.recordings().any(|recording| recording.member == me)
             || catalog.replays().any(|replay| replay.member == me)
     }
@@ -68,7 +68,7 @@ impl Jobs {
             let _ = std::fs::remove_dir_all(local.path.join(TEMPORARY_DIR));
             let found = directory.list().map_err(unavailable)?.into_iter().map(found).collect::<Vec<_>>();
             if self.has_jobs() || !found.is_empty() {
-                let member = self.engine.host.replicated.me;
+                let member = self.engine.member_id();
                 let now = shard::clock::wall();
                 self.engine.propose(Command::FoundRecordings { member, found, now }).await?;
             }
@@ -138,7 +138,7 @@ impl Jobs {
 
     /// Executes a request on the member that holds the file.
     pub(crate) async fn execute_on(&self, member: MemberId, order: Order) -> Result<(), TaskError> {
-        if member == self.engine.host.replicated.me {
+        if member == self.engine.member_id() {
             return self.execute(order).await.map(drop);
         }
 
@@ -170,7 +170,7 @@ impl Jobs {
 
     /// The catalog entry of a recording that starts now on this member.
     fn new_recording(&self, id: &Name, kind: TaskKind) -> Recording {
-        let member = self.engine.host.replicated.me;
+        let member = self.engine.member_id();
         let date = shard::clock::wall();
         let status = JobStatus::Running;
         Recording {

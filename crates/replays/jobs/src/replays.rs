@@ -98,7 +98,7 @@ impl Jobs {
         self.catch_up().await?;
         let member = match &new.data {
             ReplayData::Recording(id) => self.finished_recording(id).await?.member,
-            _ => self.engine.host.replicated.me,
+            _ => self.engine.member_id(),
         };
         let id = new.id.clone();
 
@@ -211,7 +211,7 @@ impl Jobs {
             id: new.id.as_str().into(),
             task: prepared.task.id.clone(),
             recording: recording.into(),
-            member: self.engine.host.replicated.me,
+            member: self.engine.member_id(),
             recording_time: new.recording_time,
             real_clock: new.real_clock,
             executes: new.executes,
@@ -366,7 +366,7 @@ impl Jobs {
 
     /// A shard that runs a task and nothing else.
     fn shard_of_replay(&self, task: &Arc<Task>) -> Shard {
-        let options = &self.engine.host.options;
+        let options = &self.engine.options();
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::system(), Some(shard::recovery::stopwatch))
             .with_memory(options.task_memory_in(1))
             .with_budget(options.memory_budget.clone());

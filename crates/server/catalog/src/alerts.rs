@@ -1,4 +1,4 @@
-//! Passes the commands about alerts to [`Alerting`].
+//! Passes the commands about alerts to the [`Facts`].
 
 use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
 use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
@@ -6,7 +6,9 @@ use alerting::record::SelectedAlert;
 use alerting::rejoin::{Comparison, REJOIN_MAX};
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
-use alerting::{Alerting, ApplyContext, Changes, Decision, Disposition, Order, QueueChanges, Topic, Trial};
+use alerting::{
+    Alerting, ApplyContext, Changes, Decision, Disposition, Facts, Order, QueueChanges, Topic, Trial,
+};
 use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
 use std::collections::BTreeMap;
@@ -23,7 +25,7 @@ fn of_all_sources(alerts: &[(Name, Name, Level)]) -> Vec<SelectedAlert> {
 impl Catalog {
     /// Executes the commands that may queue events, and passes on all others.
     pub(crate) fn publish(&mut self, command: &Command) -> Result<Outcome, Rejection> {
-        let state = &mut self.alerting;
+        let state: &mut Facts = &mut self.alerting;
         Ok(Outcome::Published(match command {
             Command::PublishEvents { events, now, limits } => {
                 state.publish(Order::Shard, events, context(now, limits))
@@ -77,7 +79,7 @@ impl Catalog {
     }
 
     fn change_alerts(&mut self, command: &Command) -> Result<Outcome, Rejection> {
-        let state = &mut self.alerting;
+        let state: &mut Facts = &mut self.alerting;
         let dropped = |dropped: Option<_>| Ok(Outcome::Dropped(Vec::from_iter(dropped)));
         match command {
             Command::SetTopicHandlers { topic, handlers } => {

@@ -65,7 +65,13 @@ impl Catalog {
     /// applied before is skipped, so that a log may be replayed over stored state. A rejection
     /// changes nothing but the index. The commands of a log that may have an earlier version go through `frozen::apply`.
     pub fn apply(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
-        if self.advance(index) { self.execute(command) } else { Ok(Outcome::Repeated) }
+        if !self.advance(index) {
+            return Ok(Outcome::Repeated);
+        }
+
+        let outcome = self.execute(command);
+        self.alerting.follow_facts();
+        outcome
     }
 
     /// The first half of [`Self::apply`]. Returns false if the index was applied before.

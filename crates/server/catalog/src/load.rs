@@ -200,7 +200,7 @@ impl Catalog {
         // The time of a stop is not stored, but disabling a task modifies it.
         for task in catalog.definitions.tasks.values() {
             if task.status == Status::Disabled && catalog.alerting.topics.has_firing(&task.id) {
-                catalog.alerting.holds.note_stop(&task.id, task.modified);
+                catalog.alerting.local.note_stop(&task.id, task.modified);
             }
         }
 

@@ -3,7 +3,7 @@
 use crate::tasks::Definitions;
 use crate::{Outcome, Rejection, Status, Task};
 use alert_types::{Handler, HandlerSpec};
-use alerting::Alerting;
+use alerting::Facts;
 use alerting::TaskChange;
 use model::Name;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ type Handlers = Vec<(Name, Vec<Handler>)>;
 impl Definitions {
     pub(crate) fn start_task(
         &mut self,
-        alerting: &Alerting,
+        alerting: &Facts,
         id: &Name,
         continues: Option<&[(Name, Name)]>,
         definition: &[u8],
@@ -40,7 +40,7 @@ impl Definitions {
     /// Checks everything about a start before the first change.
     pub(crate) fn check_start(
         &self,
-        alerting: &Alerting,
+        alerting: &Facts,
         id: &Name,
         topics: &[(Name, Vec<HandlerSpec>)],
     ) -> Result<Handlers, Rejection> {

@@ -4,7 +4,7 @@ use crate::tasks::Definitions;
 use crate::tasks::later;
 use crate::{Dbrp, Outcome, Rejection, Task, TaskKind};
 use alert_types::{HandlerSpec, check_task_id};
-use alerting::Alerting;
+use alerting::Facts;
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ impl Definitions {
 
     pub(crate) fn update_template(
         &mut self,
-        alerting: &Alerting,
+        alerting: &Facts,
         update: &TemplateUpdate,
         now: Time,
     ) -> Result<Outcome, Rejection> {

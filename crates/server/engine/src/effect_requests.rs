@@ -27,7 +27,7 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
                     let request = crate::GetRuleGroups { task: Some(task), with_alerts: false };
                     drop(
                         reply.send(
-                            member::rule_groups::find(&engine.host, &*engine.membership, &request).await,
+                            inspect::rule_groups::find(&engine.host, &*engine.membership, &request).await,
                         ),
                     );
                 }

@@ -1,9 +1,9 @@
 //! Tells the shards of series that have ended, with [markers](model::ended).
 
 use crate::engine::Engine;
+use inspect::targets::GetFailedScrapes;
 use line::Precision;
 use member::membership::Responses;
-use member::targets::GetFailedScrapes;
 use model::Time;
 use model::ended::Measurements;
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ impl Engine {
 
     /// Those of the times at which a scrape has failed. `None` if a member that may know of one does not respond.
     async fn failed_scrapes(&self, times: Vec<Time>) -> Option<Vec<Time>> {
-        let mut failed = self.host.targets.failed_scrapes(&times);
+        let mut failed = self.inspector.targets.failed_scrapes(&times);
         let Responses { received, missing } = self.membership.call_all(&GetFailedScrapes(times)).await;
         failed.extend(received.into_iter().flat_map(|(_, times)| times));
         missing.is_empty().then_some(failed)

@@ -12,11 +12,13 @@ use crate::unflushed::Unflushed;
 use crate::unread::UnreadPoints;
 use catalog::Duty;
 use handler::Deliverer;
+use inspect::Inspector;
+use inspect::calls::GetCardinality;
+use isolation::Isolator;
 use limits::Failure;
 use member::catalog_lock::CatalogGuard;
 use member::clustered::Member;
 use member::host::Host;
-use member::host::queries::GetCardinality;
 use member::membership::Membership;
 use member::options::Options;
 use parking_lot::Mutex;
@@ -26,7 +28,6 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
-use tokio::sync::{mpsc, oneshot, watch};
 
 /// Minimum time allowed for a step of the shutdown, such as committing the last delivery reports.
 const STEP_TIMEOUT_MIN: Duration = Duration::from_secs(1);
@@ -40,6 +41,8 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Engine {
     /// For background tasks, which must not keep the engine alive.
     pub(crate) weak: Weak<Engine>,
+    /// This and `membership` are public for `jobs` and `listeners`, which add calls and duties to the member. Other crates
+    /// use the methods of the engine.
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
     /// `None` on a single server.
@@ -67,17 +70,9 @@ pub struct Engine {
     /// Accepted points that no task reads.
     pub(crate) unread: UnreadPoints,
     pub(crate) started: Instant,
-    /// The nested engine that runs while this member is isolated.
-    pub(crate) isolated: watch::Sender<Option<Arc<Engine>>>,
-    /// Orders the nested engine's silences and acknowledgements. Has the cluster once they are merged, because later ones
-    /// must go there too.
-    pub(crate) on_call: tokio::sync::Mutex<Option<Arc<dyn Membership>>>,
-    /// The arrival of the last request through a proxy.
-    pub(crate) last_proxied: Mutex<Instant>,
-    /// Set when an operator forces this member to continue without the others.
-    pub(crate) force_standalone: watch::Sender<bool>,
-    /// Requests an acknowledgement once all delivery reports are committed.
-    pub(crate) reported: mpsc::Sender<oneshot::Sender<()>>,
+    pub(crate) inspector: Arc<Inspector>,
+    pub(crate) isolator: Isolator<Engine>,
+    pub(crate) reports: notifier::Reports,
     pub runtime: tokio::runtime::Handle,
     pub(crate) threads: Mutex<Vec<JoinHandle<()>>>,
     /// Stays locked until nothing writes to it any more.
@@ -151,6 +146,12 @@ impl Engine {
         member.ended().await
     }
 
+    /// Resolves when the server must restart with the same data directory.
+    pub async fn restart(&self) {
+        // The sender lives as long as the engine.
+        let _ = self.host.restart.subscribe().wait_for(|restart| *restart).await;
+    }
+
     /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
         let (status, reports, rules) =
@@ -169,7 +170,7 @@ impl Engine {
     }
 
     async fn cardinality_reports(&self) -> Vec<(Vec<status::Problem>, model::Time)> {
-        let mut reports = vec![self.host.cardinality_report()];
+        let mut reports = vec![self.inspector.cardinality_report()];
         let of_peers = self.membership.call_all(&GetCardinality).await.received;
         reports.extend(of_peers.into_iter().map(|(_, report)| report));
         reports
@@ -203,16 +204,6 @@ impl Engine {
     /// Reloads the certificates of the peer port.
     pub fn reload(&self) -> Result<(), Failure> {
         self.cluster.as_deref().map_or(Ok(()), Member::reload)
-    }
-
-    /// The nested engine that runs while this member is isolated. It holds the state that only this member has.
-    pub fn isolated_engine(&self) -> Option<Arc<Engine>> {
-        self.isolated.borrow().clone()
-    }
-
-    /// True while this member continues without quorum.
-    pub fn is_isolated(&self) -> bool {
-        self.isolated.borrow().is_some()
     }
 
     /// Why there is no quorum, or `None` if there is.
@@ -275,7 +266,7 @@ impl Engine {
         }
 
         // Commit the reports of the last deliveries too.
-        if !self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports_passed()).await {
+        if !self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports.committed()).await {
             tracing::warn!(
                 "the results of the last notifications were not committed; they may be sent again"
             );
@@ -303,21 +294,13 @@ impl Engine {
         let quorum_lost = async {
             // A step with nothing to commit also finishes without quorum.
             tokio::time::sleep(STEP_TIMEOUT_MIN).await;
-            self.wait_for_quorum_loss(QUORUM_TIMEOUT).await;
+            self.membership.wait_for_quorum_loss(QUORUM_TIMEOUT).await;
         };
 
         tokio::select! {
             biased;
             finished = tokio::time::timeout(limit, step) => finished.is_ok(),
             () = quorum_lost => false,
-        }
-    }
-
-    /// Waits until all delivery reports so far are committed.
-    pub(crate) async fn reports_passed(&self) {
-        let (done, wait) = oneshot::channel();
-        if self.reported.send(done).await.is_ok() {
-            let _ = wait.await;
         }
     }
 }

@@ -1,49 +1,68 @@
-//! Golden bytes of the calls for log lines, retries and flush times, and of the on-call journal.
+//! Golden bytes of what the engine and the crates between it and `member` send to peers, or store outside the catalog.
 
 use crate::cluster_log::LogQuery;
-use crate::isolation::on_call::Entry;
 use crate::retries::{AnnounceWrites, ClaimWrite};
 use crate::unflushed::GetFlushTime;
-use member::calls::{decode_request, decode_response, encode_request, encode_response};
-use test_support::golden;
+use member::calls::{Call, decode_request, decode_response, encode_request, encode_response};
+use member::wire;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use test_support::golden::{self, Samples};
 
 #[test]
 fn formats_are_unchanged() {
     golden::check("engine", |samples| {
         samples.generated("LogQuery request", encode_request::<LogQuery>, decode_request::<LogQuery>);
-        samples.generated(
-            "AnnounceWrites request",
-            encode_request::<AnnounceWrites>,
-            decode_request::<AnnounceWrites>,
-        );
-        samples.generated(
-            "AnnounceWrites response",
-            encode_response::<AnnounceWrites>,
-            decode_response::<AnnounceWrites>,
-        );
-        samples.generated("ClaimWrite request", encode_request::<ClaimWrite>, decode_request::<ClaimWrite>);
-        samples.generated(
-            "ClaimWrite response",
-            encode_response::<ClaimWrite>,
-            decode_response::<ClaimWrite>,
-        );
-        samples.generated(
-            "GetFlushTime request",
-            encode_request::<GetFlushTime>,
-            decode_request::<GetFlushTime>,
-        );
-        samples.generated(
-            "GetFlushTime response",
-            encode_response::<GetFlushTime>,
-            decode_response::<GetFlushTime>,
-        );
+        call::<AnnounceWrites>(samples, "AnnounceWrites");
+        call::<ClaimWrite>(samples, "ClaimWrite");
+        call::<GetFlushTime>(samples, "GetFlushTime");
 
-        samples.constants("on-call journal key", "server/engine/src/isolation/on_call.rs");
-        samples.generated(
-            "on-call journal entry",
-            member::wire::encode::<Entry>,
-            member::wire::decode::<Entry>,
-        );
-        samples.require_types("engine", &[]);
+        of_inspect(samples);
+        of_notifier(samples);
+        of_isolation(samples);
+        for name in ["engine", "inspect", "notifier", "isolation"] {
+            samples.require_types(name, &[]);
+        }
     });
+}
+
+fn call<C: Call>(samples: &mut Samples, name: &str) {
+    samples.generated(&format!("{name} request"), encode_request::<C>, decode_request::<C>);
+    samples.generated(&format!("{name} response"), encode_response::<C>, decode_response::<C>);
+}
+
+fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, format: &str) {
+    samples.generated(format, wire::encode::<T>, wire::decode::<T>);
+}
+
+fn of_inspect(samples: &mut Samples) {
+    call::<inspect::calls::GetTrends>(samples, "GetTrends");
+    call::<inspect::calls::GetRecent>(samples, "GetRecent");
+    call::<inspect::calls::GetArrivals>(samples, "GetArrivals");
+    call::<inspect::calls::GetCardinality>(samples, "GetCardinality");
+    call::<inspect::charts::GetTrace>(samples, "GetTrace");
+    call::<inspect::rule_groups::GetRuleGroups>(samples, "GetRuleGroups");
+    call::<inspect::summaries::GetSummary>(samples, "GetSummary");
+    call::<inspect::summaries::watchers::GetWatchers>(samples, "GetWatchers");
+    call::<inspect::table_rows::GetRowUse>(samples, "GetRowUse");
+    call::<inspect::targets::GetTargets>(samples, "GetTargets");
+    call::<inspect::targets::GetFailedScrapes>(samples, "GetFailedScrapes");
+    call::<inspect::trial::GetWithheld>(samples, "GetWithheld");
+}
+
+fn of_notifier(samples: &mut Samples) {
+    call::<notifier::latest::GetLatest>(samples, "GetLatest");
+    call::<notifier::orphans::live::GetLive>(samples, "GetLive");
+    call::<notifier::renewal::Renew>(samples, "Renew");
+}
+
+fn of_isolation(samples: &mut Samples) {
+    call::<isolation::backfill_notice::Backfilling>(samples, "Backfilling");
+    samples.constants("isolation key", "server/isolation/src/copy.rs");
+    value::<isolation::copy::Begin>(samples, "start of isolation");
+    value::<isolation::copy::RecentSeries>(samples, "series before the isolation");
+    value::<Vec<u64>>(samples, "published indexes before the isolation");
+    value::<isolation::coverage::Baseline>(samples, "cadences before the isolation");
+    samples.constants("on-call journal key", "server/isolation/src/on_call.rs");
+    value::<isolation::on_call::Entry>(samples, "on-call journal entry");
 }

@@ -36,16 +36,11 @@ impl Engine {
             }
         }
 
-        health.warnings.extend(self.host.cardinality.refusal("this server").map(|problem| problem.what));
+        health.warnings.extend(self.inspector.cardinality.refusal("this server").map(|problem| problem.what));
         for problem in self.host.effects.influx.load().subscription_problems() {
             health.warnings.push(format!("{}; {}", problem.what, problem.advice));
         }
         health
-    }
-
-    /// Whether this member is isolated, and not known to get all points of the series that write to it.
-    pub fn has_partial_view(&self) -> bool {
-        self.isolated_engine().is_some_and(|isolated| isolated.catalog().alerting().partial_view.is_some())
     }
 
     /// Whether other members do this member's work, because it is stalled. An isolated member works on its own.

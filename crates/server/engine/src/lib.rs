@@ -1,7 +1,7 @@
 //! The facade that the API calls: writes, tasks, topics, users, status and backups.
 //!
-//! [`Engine`] owns one member (the crate `member`), validates requests and proposes them to the catalog. Without quorum it
-//! runs a second, standalone engine on a copy of the member's state (`isolation`).
+//! [`Engine`] owns one member (the crate `member`) and what is built on it (`inspect`, `notifier` and `isolation`). It validates
+//! requests and proposes them to the catalog.
 
 pub mod backup;
 mod builders;
@@ -41,6 +41,7 @@ pub mod stats;
 mod subscriptions;
 mod tables;
 pub mod tasks;
+mod this_member;
 mod topics;
 mod trial;
 mod unflushed;
@@ -56,17 +57,17 @@ pub use effects::scale::Scalers;
 pub use engine::Engine;
 pub use error::TaskError;
 pub use group_commit::{Client, Connection};
-pub use member::cardinality::{
+pub use inspect::cardinality::{
     REFUSAL_ADVICE as SERIES_LIMIT_ADVICE, describe_refusal as describe_series_refusal,
 };
+pub use inspect::rule_groups::GetRuleGroups;
+pub use inspect::{summaries, targets, trends};
 pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
-pub use member::host::queries::GetRuleGroups;
 pub use member::options::{
     self, ClusterOptions, ConfiguredServices, IsolationOptions, Options, ServiceFactory,
 };
-pub use member::trial::withheld;
-pub use member::{summaries, targets, task_stats, trends};
+pub use member::task_stats;
 pub use retries::{Attempt, CLIENT_TIMEOUT_MIN};
 pub use script_queue::SCRIPT_BYTES_MAX;
 pub use shard::{clock, definition};

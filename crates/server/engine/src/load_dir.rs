@@ -2,18 +2,13 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Command, LoadedFile, MemberId};
+use catalog::{Command, LoadedFile};
 use std::time::Duration;
 
 /// Interval between requests for the lease.
 const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Engine {
-    /// The ID of this member, which distinguishes its files from those of others.
-    pub fn member_id(&self) -> MemberId {
-        self.host.replicated.me
-    }
-
     /// Waits for the lease on loading, without a timeout. It lasts a minute; calling again renews it. Returns false if the
     /// server stops.
     pub async fn begin_load(&self) -> bool {

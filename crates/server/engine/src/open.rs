@@ -10,7 +10,9 @@ use crate::script_queue::ScriptQueue;
 use crate::stalls::Stalls;
 use crate::unflushed::Unflushed;
 use crate::unread::UnreadPoints;
-use crate::{effect_requests, isolation, trial};
+use crate::{effect_requests, trial};
+use inspect::Inspector;
+use isolation::Isolator;
 use member::error::Error;
 use member::merge::MERGE_DELAY;
 use member::open::MemberParts;
@@ -20,14 +22,18 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 use store::DataDir;
-use tokio::sync::watch;
 
 impl Engine {
     /// Recovers every shard and starts working. Call this within a multi-threaded runtime, from a thread that may block.
     pub fn open(options: Options, data_dir: DataDir) -> Result<Arc<Engine>, Error> {
         let data_dir = Arc::new(data_dir);
-        let MemberParts { host, membership, cluster, threads, requests, reported } =
-            member::open::open(options, &data_dir)?;
+        let unfinished = isolation::copy::left_over(&data_dir.isolation_dir());
+        let MemberParts { host, membership, cluster, threads, requests, reports, is_witness } =
+            member::open::open(options, &data_dir, unfinished)?;
+        let inspector = Inspector::start(&host);
+        let reports = notifier::start(&host, &membership, reports, is_witness);
+        let isolator = Isolator::new(host.clone(), membership.clone(), cluster.clone(), data_dir.clone());
+        member::open::begin(&host, &membership)?;
         let stalls = Arc::new(Stalls::default());
 
         // A write waits for half a window on average, so twice the delay at a shard's leader keeps the mean wait the same.
@@ -57,22 +63,16 @@ impl Engine {
             resolved_disk_failures: AtomicU64::new(0),
             unread: UnreadPoints::default(),
             started: Instant::now(),
-            isolated: watch::Sender::default(),
-            on_call: tokio::sync::Mutex::default(),
-            last_proxied: Mutex::new(Instant::now()),
-            force_standalone: watch::Sender::default(),
-            reported,
+            inspector,
+            isolator,
+            reports,
             runtime: tokio::runtime::Handle::current(),
             threads: Mutex::new(threads),
             data_dir,
         });
         engine.host.spawn_on(&engine.runtime, effect_requests::serve(engine.weak.clone(), requests));
         engine.host.spawn_on(&engine.runtime, trial::begin_when_possible(engine.weak.clone()));
-
-        if let Some(settings) = engine.options().isolation.clone() {
-            isolation::hold_writes(&engine);
-            tokio::spawn(isolation::supervise(engine.weak.clone(), settings));
-        }
+        engine.isolator.start(engine.weak.clone());
         Ok(engine)
     }
 }

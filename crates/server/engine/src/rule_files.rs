@@ -5,7 +5,7 @@ use crate::error::TaskError;
 use crate::tasks::{NewTask, TaskChange};
 use catalog::Status;
 use effects::prometheus::Stores;
-use member::host::queries::GetRuleGroups;
+use inspect::rule_groups::GetRuleGroups;
 use model::Name;
 use pipeline::rule_state::status::{GroupStatus, RuleStatus};
 use prometheus_rules::{GroupTask, RuleFile, RuleKey, Rules, duration};
@@ -179,7 +179,7 @@ impl Engine {
             return Vec::new();
         }
 
-        let mut statuses = member::rule_groups::gather(&engine.host, &*engine.membership, &request).await;
+        let mut statuses = inspect::rule_groups::gather(&engine.host, &*engine.membership, &request).await;
         running.into_iter().map(|(id, rules)| GroupView { status: statuses.remove(&id), id, rules }).collect()
     }
 }

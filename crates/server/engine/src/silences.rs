@@ -62,7 +62,7 @@ impl Engine {
     /// Whether another program's report of an alert with these times resolves it.
     pub fn is_recovery(&self, id: &str, start: Option<Time>, end: Time) -> bool {
         let isolated = self.isolated_engine().filter(|_| self.membership.lost().is_some());
-        member::renewal::is_recovery(&isolated.as_deref().unwrap_or(self).host, id, start, end)
+        notifier::renewal::is_recovery(&isolated.as_deref().unwrap_or(self).host, id, start, end)
     }
 
     /// Accepts alerts from another program. Each fires until its expiry time, unless it is renewed. If there is no capacity
@@ -70,7 +70,7 @@ impl Engine {
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
         let isolated = self.isolated_engine().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
-        if member::renewal::renew(&engine.host, &*engine.membership, &alerts).await {
+        if notifier::renewal::renew(&engine.host, &*engine.membership, &alerts).await {
             return Ok(());
         }
 
@@ -113,7 +113,7 @@ impl Engine {
 
     /// What the latest points of firing alerts would report.
     pub async fn latest_values(&self, alerts: Vec<alerting::Alert>) -> alerting::plan::LatestValues {
-        member::latest::fetch(&self.host, &*self.membership, alerts).await
+        notifier::latest::fetch(&self.host, &*self.membership, alerts).await
     }
 
     /// Withdraws acknowledgements.

@@ -4,7 +4,7 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::Command;
 use catalog::tables::{Table, json};
-use member::table_rows::unused_rows;
+use inspect::table_rows::unused_rows;
 use pipeline::Task;
 use pipeline::nodes::sideload::SideloadDefinition;
 use serde_json::Value;

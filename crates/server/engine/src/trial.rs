@@ -6,6 +6,7 @@ use alerting::Trial;
 use alerting::record::Origin;
 use alerting::scripts::task_of_topic;
 use catalog::Command;
+use handler::trial::{SideEffectKind, WithheldEffects};
 use limits::{Backoff, Failure, transient};
 use member::wire::SettleStage;
 use model::{EventState, Level, Name};
@@ -49,16 +50,21 @@ pub(crate) async fn begin_when_possible(engine: Weak<Engine>) {
 }
 
 impl Engine {
+    /// The side effects that all members have withheld, and the names of the members that did not respond.
+    pub async fn withheld(&self) -> (BTreeMap<SideEffectKind, WithheldEffects>, Vec<String>) {
+        inspect::trial::withheld(&self.host, &*self.membership).await
+    }
+
     /// Whether the configuration asks for a trial, and the catalog has yet to decide.
     fn awaits_trial(&self) -> bool {
-        self.options().trial && self.options().provisional.is_none() && self.catalog().trial() == Trial::None
+        self.options().trial && self.options().isolated.is_none() && self.catalog().trial() == Trial::None
     }
 
     /// Returns true if no heartbeat may be sent, and records it then. It would hide an outage of the server that notifies.
     pub fn withholds_heartbeat(&self) -> bool {
         let describe = || (self.options().server.hostname.clone(), "a heartbeat".to_owned());
         (self.awaits_trial() && !self.catalog().may_notify())
-            || self.deliverer.gate().withholds(handler::trial::SideEffectKind::Heartbeat, describe)
+            || self.deliverer.gate().withholds(SideEffectKind::Heartbeat, describe)
     }
 
     /// Must precede every definition, which would make the cluster live.
@@ -91,7 +97,7 @@ impl Engine {
         let mut cutover = self.preview_cutover(&shown)?;
         let index = self.propose(Command::EndTrial { shown, now: self.now() }).await?.index;
         self.membership.settle(index, SettleStage::InForce).await;
-        cutover.unconfirmed = member::trial::still_withholding(&self.host, &*self.membership).await;
+        cutover.unconfirmed = inspect::trial::still_withholding(&self.host, &*self.membership).await;
         tracing::info!(cutover.same, cutover.different, cutover.foreign, "the trial has ended");
         Ok(cutover)
     }

@@ -1,7 +1,7 @@
 //! Accepted points that reach no task, probably because of a misconfiguration. They are counted by database and reason, and logged.
 
+use inspect::cardinality::REFUSAL_ADVICE;
 use limits::LogThrottle;
-use member::cardinality::REFUSAL_ADVICE;
 use model::Name;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

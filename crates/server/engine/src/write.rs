@@ -100,12 +100,11 @@ impl Engine {
     /// Waits until writes can be routed. A member with a stale task list would silently lose points.
     pub async fn ready(&self) -> Result<(), WriteError> {
         let limit = self.host.options.write_timeout.min(READY_TIMEOUT_MAX);
-        let mut isolated = self.isolated.subscribe();
         let begun = std::time::Instant::now();
         tokio::select! {
             ready = self.membership.ready(limit) => ready.map_err(|why| WriteError::NotReady(why.into()))?,
             // This member may be the last one, so it keeps the writes that have waited.
-            Ok(_) = isolated.wait_for(Option::is_some) => return Ok(()),
+            _ = self.isolator.wait_isolated() => return Ok(()),
         }
 
         self.stalls.note_ready(begun, std::time::Instant::now());
@@ -141,7 +140,7 @@ impl<'e> Write<'e> {
             drop(database);
             // A later chunk may begin within a line.
             let lines = if is_first { Some(chunk) } else { chunk.splitn(2, |byte| *byte == b'\n').nth(1) };
-            self.engine.host.arrivals.learn(&db, &policy, lines.unwrap_or_default());
+            self.engine.inspector.arrivals.learn(&db, &policy, lines.unwrap_or_default());
         }
     }
 
@@ -386,7 +385,7 @@ impl<'e> Write<'e> {
         let missed = if self.lacks_policy && total > 0 { router.policy_read(&db, &default) } else { None };
         if refused > 0 {
             self.engine.unread.of_new_series(&db, refused);
-            self.engine.host.cardinality.note_refusal(&db);
+            self.engine.inspector.cardinality.note_refusal(&db);
         }
 
         if let Some(policy) = missed {

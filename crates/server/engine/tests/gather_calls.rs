@@ -1,14 +1,16 @@
 //! Typed calls keep the bytes of the `GATHER` messages that release 08c927d9 sends and expects.
 
 use engine::cluster_log::LogQuery;
+use inspect::calls::{GetArrivals, GetRecent, GetTrends};
+use inspect::samples;
+use inspect::trends::Trend;
 use listeners::Place;
 use listeners::subscriptions::{OpenPorts, Subscribe};
 use member::calls::{Call, Envelope, decode_request, decode_response, encode_request, encode_response};
 use member::clustered::gather::{GetCrashes, GetStatus, SaveShards};
 use member::host::queries::*;
 use member::task_stats::{Ingress, TaskStats};
-use member::trends::Trend;
-use member::{samples, wire};
+use member::wire;
 use pipeline::endpoint::EndpointRow;
 use serde::{Deserialize, Serialize};
 use shard::crashes::Crash;

@@ -67,7 +67,7 @@ pub enum WriteError {
 }
 
 impl Error {
-    pub(crate) fn cluster(why: impl std::fmt::Display) -> Error {
+    pub fn cluster(why: impl std::fmt::Display) -> Error {
         Error::Cluster(why.to_string())
     }
 }

@@ -55,28 +55,12 @@ fn calls(samples: &mut Samples) {
     call::<GetFunctions>(samples, "GetFunctions");
     call::<GetCrashes>(samples, "GetCrashes");
     call::<TryOverrides>(samples, "TryOverrides");
-    call::<GetTrends>(samples, "GetTrends");
-    call::<GetRecent>(samples, "GetRecent");
-    call::<GetArrivals>(samples, "GetArrivals");
-    call::<GetRuleGroups>(samples, "GetRuleGroups");
-    call::<GetCardinality>(samples, "GetCardinality");
-    call::<GetTrace>(samples, "GetTrace");
-    call::<GetLatest>(samples, "GetLatest");
-    call::<GetLive>(samples, "GetLive");
-    call::<crate::summaries::GetSummary>(samples, "GetSummary");
-    call::<crate::summaries::watchers::GetWatchers>(samples, "GetWatchers");
-    call::<crate::targets::GetTargets>(samples, "GetTargets");
-    call::<crate::targets::GetFailedScrapes>(samples, "GetFailedScrapes");
-    call::<crate::table_rows::GetRowUse>(samples, "GetRowUse");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::clustered::store_relays::AskStore>(samples, "AskStore");
-    call::<crate::backfill_notice::Backfilling>(samples, "Backfilling");
     call::<crate::clustered::gather::GetQuorumTime>(samples, "GetQuorumTime");
-    call::<crate::renewal::Renew>(samples, "Renew");
     call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
-    call::<crate::trial::GetWithheld>(samples, "GetWithheld");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<crate::clustered::clocks::GetTime>(samples, "GetTime");
@@ -90,9 +74,4 @@ fn stored(samples: &mut Samples) {
     samples.constants("catalog key", "server/member/src/catalog_store.rs");
     samples.constants("bootstrap key", "server/member/src/clustered/bootstrap.rs");
     message::<BootstrapCandidate>(samples, "bootstrap promise");
-    samples.constants("isolation key", "server/member/src/fork.rs");
-    message::<crate::fork::Begin>(samples, "start of isolation");
-    message::<crate::fork::RecentSeries>(samples, "series before the isolation");
-    message::<Vec<u64>>(samples, "published indexes before the isolation");
-    message::<crate::coverage::Baseline>(samples, "cadences before the isolation");
 }

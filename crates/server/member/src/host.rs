@@ -8,16 +8,13 @@ mod taps;
 pub mod unusable;
 
 use crate::calls::Calls;
-use crate::cardinality::Cardinality;
 use crate::catalog_lock::CatalogGuard;
 use crate::configuration::Configuration;
 use crate::options::Options;
 use crate::replica::Replica;
 use crate::replicated::ReplicatedState;
 use crate::router::Router;
-use crate::samples::{Arrivals, WatchedNodes};
 use crate::task_stats::{Ingress, TaskStats, Throughput};
-use crate::trends::Trends;
 use crate::wanted::Runs;
 use crate::wire::SettleStage;
 use effects::Effects;
@@ -29,7 +26,7 @@ use shard::queue::Job;
 use shard::recovery::Recovery;
 use shard::status::ShardStatuses;
 use shard::worker::Worker;
-use status::AloneView;
+use status::IsolationView;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,16 +62,10 @@ pub struct Host {
     /// Executes the side effects of tasks.
     pub effects: Arc<Effects>,
     pub throughput: Throughput,
-    pub trends: Trends,
-    pub cardinality: Cardinality,
     /// When `group-memory-max` last evicted groups from a shard that runs here.
-    pub(crate) evicted_at: Mutex<Option<std::time::Instant>>,
+    pub evicted_at: Mutex<Option<std::time::Instant>>,
     /// Set when the server must restart.
     pub restart: watch::Sender<bool>,
-    /// The nodes whose results a user is watching.
-    pub watched: WatchedNodes,
-    pub arrivals: Arrivals,
-    pub targets: crate::targets::Targets,
     pub calls: Calls,
     pub publisher: mpsc::Sender<PublisherMessage>,
     /// By shard.
@@ -82,7 +73,7 @@ pub struct Host {
     /// Runs background tasks.
     pub runtime: Handle,
     /// The most recent isolation and its outcome.
-    pub isolation: Mutex<Option<AloneView>>,
+    pub isolation: Mutex<Option<IsolationView>>,
     /// Set when the server begins to stop.
     pub stopping: watch::Sender<bool>,
     /// Set when background tasks must stop.
@@ -238,15 +229,6 @@ impl Host {
             shown.extend(wait.await.ok().flatten().unwrap_or_default());
         }
         shown
-    }
-
-    /// A node's latest results on this member. Also makes the node retain all results for a while.
-    pub fn recent(&self, task: &str, node: usize) -> Vec<EndpointRow> {
-        let running = self.router.task(task).filter(|running| node < running.names.len());
-        let Some(running) = running else { return Vec::new() };
-        let stats = running.stats(node);
-        self.watched.watch(stats);
-        stats.recent.results()
     }
 
     /// Approximate size of those rows.

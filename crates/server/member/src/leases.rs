@@ -64,14 +64,14 @@ impl Leases {
         Some(self.deadlines.lock().get(id).map_or(logged, |lease| logged.max(*lease)))
     }
 
-    pub(crate) fn grant(&self, leases: Vec<(Name, Time)>) {
+    pub fn grant(&self, leases: Vec<(Name, Time)>) {
         for (id, _) in &leases {
             self.long_terms.lock().remove(id);
         }
         self.deadlines.lock().extend(leases);
     }
 
-    pub(crate) fn suffices_for(&self, catalog: &Catalog, (event, until): &Report, now: Time) -> bool {
+    pub fn suffices_for(&self, catalog: &Catalog, (event, until): &Report, now: Time) -> bool {
         let id = &event.state.id;
         let Some((logged, current)) = catalog.deadline(id).zip(self.deadline(catalog, id)) else {
             return false;

@@ -21,6 +21,8 @@ use store::Position;
 
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
+pub const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Resolves when the points of a write for one shard are committed. Gives the local log position, for callers that wait for
 /// durability. Points that are not sent yet are dropped with the last clone.
 pub type Commit = Shared<BoxFuture<'static, Result<Option<Position>, WriteError>>>;
@@ -169,6 +171,18 @@ pub trait Membership: Send + Sync + 'static {
 }
 
 impl dyn Membership {
+    /// True if there is quorum and this member has caught up.
+    pub async fn is_caught_up(&self) -> bool {
+        self.lost().is_none() && self.ready(Duration::ZERO).await.is_ok()
+    }
+
+    /// Waits until quorum has been lost for `after`.
+    pub async fn wait_for_quorum_loss(&self, after: Duration) {
+        while self.lost().is_none_or(|lost| lost < after) {
+            limits::pulse(QUORUM_POLL_INTERVAL).await;
+        }
+    }
+
     /// The error says why the member did not respond.
     pub async fn call<C: Call>(
         &self,

@@ -1,24 +1,18 @@
 //! Opens a member: its store, the shards that the last process left, and its connections to other members.
 
-mod chart_source;
-
 use crate::calls::Calls;
-use crate::cardinality::Cardinality;
 use crate::catalog_store::{CatalogStore, SAVE_INTERVAL, load_catalog};
 use crate::clustered::{Member, member_id};
 use crate::configuration::Configuration;
 use crate::error::Error;
-use crate::fork;
 use crate::host::{Host, queries, runs};
 use crate::membership::Membership;
-use crate::options::{self, ClusterOptions, Options};
+use crate::options::{self, ClusterOptions, IsolatedOptions, Options};
 use crate::publisher;
 use crate::replicated::ReplicatedState;
 use crate::router::Router;
-use crate::samples::{Arrivals, WatchedNodes};
 use crate::standalone::Standalone;
 use crate::task_stats::Throughput;
-use crate::trends::{self, Trends};
 use crate::wanted::Runs;
 use crate::{freeing, shard_count, ticker, version};
 use effects::agents::Agents;
@@ -37,12 +31,13 @@ use shard::status::ShardStatuses;
 use shard::tasks::Tasks;
 use shard::worker::Worker;
 use shard::world::World;
+use status::IsolationView;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use store::{DataDir, Log, State};
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 
 /// Capacity of the delivery report queue.
 const REPORTS_MAX: usize = 1024;
@@ -51,7 +46,7 @@ const PEER_THREADS_MAX: usize = 8;
 
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A running member. Its owner serves `requests`, and at the end closes `host` and joins `threads`.
+/// An open member. Its owner serves `requests` and `reports`, calls [`begin`], and at the end closes `host` and joins `threads`.
 pub struct MemberParts {
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
@@ -59,13 +54,18 @@ pub struct MemberParts {
     pub cluster: Option<Arc<Member>>,
     pub threads: Vec<JoinHandle<()>>,
     pub requests: mpsc::UnboundedReceiver<ServerRequest>,
-    /// Each message is acknowledged once all delivery reports so far are committed.
-    pub reported: mpsc::Sender<oneshot::Sender<()>>,
+    /// The results of this member's deliveries, which must be committed.
+    pub reports: mpsc::Receiver<DeliveryReport>,
+    pub is_witness: bool,
 }
 
-/// Recovers every shard and starts the background tasks. Call this within a multi-threaded runtime, from a thread that may
-/// block.
-pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts, Error> {
+/// Call this within a multi-threaded runtime, from a thread that may block. `unfinished` is an isolation from before the
+/// restart whose points the cluster still lacks.
+pub fn open(
+    mut options: Options,
+    data_dir: &Arc<DataDir>,
+    unfinished: Option<IsolationView>,
+) -> Result<MemberParts, Error> {
     let cluster = options.cluster.take();
     let is_witness = cluster.as_ref().is_some_and(ClusterOptions::is_witness);
     // A standalone server does not need a valid member ID.
@@ -89,9 +89,9 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
 
-    if options.provisional.is_some() && catalog.is_outdated() {
-        fork::upgrade(data_dir, &state, &mut catalog)?;
-    }
+    let open_copy = |isolated: IsolatedOptions| (isolated.open_copy)(data_dir, &state, &mut catalog);
+    let isolation = options.isolated.map(open_copy).transpose()?.map(Arc::new);
+    let is_isolated = isolation.is_some();
 
     // Set up the catalog and the deliveries.
     let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
@@ -110,16 +110,6 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
     ));
 
     // Prepare the recovery of the shards.
-    let isolation = options
-        .provisional
-        .map(|_| fork::isolation(&state).map(Arc::new))
-        .transpose()
-        .map_err(Error::cluster)?;
-    let is_isolated = isolation.is_some();
-    if let Some(isolation) = &isolation {
-        replicated.catalog.write().alerting_mut().first_isolated_entries.clone_from(&isolation.first);
-    }
-
     let for_resharding = tasks(&options, &replicated, &configuration, None);
     shard_count::finish_change(&state, me, options.shards, (&for_resharding, settings(&options).lifetimes))?;
     drop(for_resharding);
@@ -205,17 +195,12 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         statuses,
         effects,
         throughput: Throughput::default(),
-        trends: Trends::default(),
-        cardinality: Cardinality::default(),
         evicted_at: Mutex::default(),
-        watched: WatchedNodes::default(),
-        arrivals: Arrivals::default(),
-        targets: crate::targets::Targets::default(),
         calls: Calls::default(),
         publisher: published,
         replicas: RwLock::default(),
         runtime,
-        isolation: Mutex::new(fork::left_over(&data_dir.isolation_dir())),
+        isolation: Mutex::new(unfinished),
         stopping,
         closed: watch::Sender::new(false),
         restart: watch::Sender::new(false),
@@ -223,18 +208,10 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
 
     // Register the calls that peers make.
     queries::serve(&host);
-    crate::summaries::serve(&host);
     crate::forget::serve(&host);
-    crate::backfill_notice::serve(&host);
-    crate::renewal::serve(&host);
-    crate::table_rows::serve(&host);
-    crate::trial::serve(&host);
 
     // Choose between a cluster and a single server. The workers must not outlive a failure.
-    let stop_host = |_: &Error| {
-        host.close();
-        host.end_workers();
-    };
+    let stop_host = |_: &Error| stop(&host);
     let cluster = cluster
         .zip(peers)
         .map(|(options, runtime)| Member::open(&host, options, adopts_shard_count, runtime));
@@ -243,29 +220,32 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts
         Some(member) => member.clone(),
         None => Standalone::open(&host, me, data_dir.clone(), &mut threads).inspect_err(stop_host)?,
     };
-    chart_source::connect(&host, &membership);
 
     // Start the background tasks.
-    let (reported, flush_requests) = mpsc::channel(1);
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
-    host.spawn(publisher::run_timers(host.clone(), membership.clone()));
     if !is_witness {
-        host.spawn(publisher::run_planner(host.clone(), membership.clone()));
-        host.spawn(crate::orphans::run(host.clone(), membership.clone()));
         host.spawn(publisher::bound_alerts(host.clone(), membership.clone()));
     }
-    host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, flush_requests));
     host.spawn(runs::follow(host.clone()));
     let effects = host.effects.clone();
     host.spawn(async move { effects.agents.refresh_all().await });
+    Ok(MemberParts { host, membership, cluster, threads, requests, reports, is_witness })
+}
 
+/// Recovers every shard of a single server, or begins to look for a member's cluster. A failure closes the member.
+pub fn begin(host: &Arc<Host>, membership: &Arc<dyn Membership>) -> Result<(), Error> {
     if let Err(error) = membership.clone().begin() {
         membership.abort();
-        stop_host(&error);
+        stop(host);
         return Err(error);
     }
-    start_timers(&host, &membership);
-    Ok(MemberParts { host, membership, cluster, threads, requests, reported })
+    start_timers(host, membership);
+    Ok(())
+}
+
+fn stop(host: &Host) {
+    host.close();
+    host.end_workers();
 }
 
 fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
@@ -274,14 +254,10 @@ fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
     host.spawn_on(&runtime, save_catalog_regularly(host.replicated.clone()));
     if !host.options.is_quiet() {
         host.spawn_on(&runtime, ticker::tick(host.clone()));
-        let sampled = host.clone();
-        host.spawn_on(&runtime, async move { trends::sample(&sampled.trends, &sampled.router).await });
-        let watched = host.clone();
-        host.spawn_on(&runtime, async move { watched.cardinality.watch(&watched.router).await });
     }
 
     // An isolated member does not know which builds the others have.
-    if host.options.provisional.is_none() {
+    if host.options.isolated.is_none() {
         host.spawn_on(&runtime, version::raise(host.clone(), membership.clone()));
         host.spawn_on(&runtime, freeing::free_unused_series(host.clone()));
     }

@@ -6,12 +6,14 @@ mod services;
 pub use cluster::ClusterOptions;
 pub use services::{ConfiguredServices, ServiceFactory};
 
+use crate::error::Error;
 use config::Config;
 use effects::clusters::Clusters;
 use effects::scale::Scalers;
 use limits::{Failure, MemoryBudget, MemoryPlan, Share};
 use pipeline::Server;
 use pipeline::budget::Budget;
+use pipeline::node::Isolation;
 use shard::clock::Clock;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -82,8 +84,8 @@ pub struct Options {
     pub cluster: Option<ClusterOptions>,
     /// Settings for continuing without quorum. With `None`, the member waits for quorum.
     pub isolation: Option<IsolationOptions>,
-    /// Set in the inner engine of an isolated member.
-    pub provisional: Option<ProvisionalOptions>,
+    /// Set in the nested engine of an isolated member.
+    pub isolated: Option<IsolatedOptions>,
     pub recordings_dir: PathBuf,
     /// Total size limit of this member's recordings; 0 for no limit.
     pub recordings_bytes_max: u64,
@@ -120,13 +122,15 @@ impl std::fmt::Debug for IsolationOptions {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct ProvisionalOptions {
+pub struct IsolatedOptions {
     /// Bytes of checkpointed log to retain.
     pub log_bytes_max: u64,
     /// Backfill only: no timers run and no notifications are sent.
     pub quiet: bool,
     /// The data is from before a restart.
     pub is_resumed: bool,
+    /// Prepares the copied catalog, and reads what the tasks must know about the start of the isolation.
+    pub open_copy: fn(&DataDir, &store::State, &mut catalog::Catalog) -> Result<Isolation, Error>,
 }
 
 /// Lower bound of the default per-shard task memory, because machines with many cores and little memory have many shards.
@@ -192,7 +196,7 @@ impl Options {
 
     /// Whether the engine only backfills.
     pub fn is_quiet(&self) -> bool {
-        self.provisional.is_some_and(|provisional| provisional.quiet)
+        self.isolated.is_some_and(|isolated| isolated.quiet)
     }
 
     /// Defaults, with the data in `data_dir`.
@@ -235,7 +239,7 @@ impl Options {
             },
             cluster: None,
             isolation: None,
-            provisional: None,
+            isolated: None,
             services: handler::Services::default(),
             influx: Clusters::default(),
             scalers: Scalers::default(),

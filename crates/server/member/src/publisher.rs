@@ -131,41 +131,6 @@ fn log_triggered(event: &Event) {
     );
 }
 
-/// Proposes the due timer commands that this member owns: see [`crate::timers`].
-pub async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    loop {
-        let due = host.replicated.due_timers(host.options.provisional.is_some());
-        for command in due.commands {
-            retry_until_applied(&*membership, command, "a timed command").await;
-        }
-        let changed = host.replicated.timers_changed.notified();
-        match due.next_check {
-            Some(next_check) => drop(tokio::time::timeout(next_check, changed).await),
-            None => changed.await,
-        }
-    }
-}
-
-/// Plans the groups that are due: see [`crate::notifier`].
-pub async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    let notifier = &host.replicated.notifier;
-    loop {
-        let now = notifier.clock.wall();
-        let reminded = notifier.reminded(&host.catalog(), now);
-        let latest = if reminded.is_empty() {
-            Default::default()
-        } else {
-            crate::latest::fetch(&host, &*membership, reminded).await
-        };
-        let next = notifier.run(&host.catalog(), now, &latest);
-
-        match next.map(|due| crate::timers::sleep_before(due, notifier.clock.wall())) {
-            Some(sleep) => drop(tokio::time::timeout(sleep, notifier.due.notified()).await),
-            None => notifier.due.notified().await,
-        }
-    }
-}
-
 pub async fn retry_until_applied(
     membership: &dyn Membership,
     command: Command,

@@ -5,7 +5,7 @@ use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::in_flight::InFlightElsewhere;
 use crate::leases::Leases;
-use crate::notifier::Notifier;
+use crate::planning::Notifier;
 use crate::timers::{self, Observation, Timers};
 use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
@@ -292,26 +292,26 @@ impl ReplicatedState {
     /// Sets how much this isolated member sees. `None` is a full view.
     pub fn set_partial_view(&self, view: Option<PartialView>) {
         let _guard = self.owning.lock();
-        self.catalog.write().alerting_mut().partial_view = view;
+        self.catalog.write().alerting_mut().local.partial_view = view;
         self.notifier.reassign(&self.catalog.read(), self.is_delivering());
         self.sync_queues();
     }
 
     /// Plans again if the value changes. A snapshot resets it, so call this periodically.
     pub fn set_may_have_isolated_peer(&self, value: bool) {
-        if self.catalog.read().alerting().may_have_isolated_peer == value {
+        if self.catalog.read().alerting().local.may_have_isolated_peer == value {
             return;
         }
 
         let _guard = self.owning.lock();
-        self.catalog.write().alerting_mut().may_have_isolated_peer = value;
+        self.catalog.write().alerting_mut().local.may_have_isolated_peer = value;
         self.notifier.reassign(&self.catalog.read(), self.is_delivering());
     }
 
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
     pub fn follow_observations(&self, gets_points: bool, writers: Writers) {
         let mut catalog = self.catalog.write();
-        if let Some(view) = &mut catalog.alerting_mut().partial_view {
+        if let Some(view) = &mut catalog.alerting_mut().local.partial_view {
             view.writers = writers;
         }
         catalog.alerting_mut().age_observations(self.notifier.clock.wall(), gets_points);
@@ -472,7 +472,7 @@ impl ReplicatedState {
 
         let _guard = self.owning.lock();
         let catalog = self.catalog.read();
-        if catalog.alerting().partial_view.is_some() {
+        if catalog.alerting().local.partial_view.is_some() {
             // `follow_observations` selects among them.
             return;
         }

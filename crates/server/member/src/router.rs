@@ -1,8 +1,8 @@
 //! Maps each series to the shards in which running tasks need it.
 
 mod destinations;
+mod sampling;
 
-use crate::samples::Sampling;
 use crate::tap::Taps;
 use destinations::Destinations;
 use handler::AlertTemplates;
@@ -11,6 +11,7 @@ use line::{LANE_NONE, MORE_NONE, SeriesIndex, Slot};
 use model::{Name, Origin, SourceRun, TagSet};
 use parking_lot::{Mutex, RwLock};
 use pipeline::task::Task;
+use sampling::Sampling;
 use shard::directory::{Directory, SharedDirectory};
 use shard::series_memory::{Quota, QuotaCharge, SeriesMemory};
 use smallvec::SmallVec;

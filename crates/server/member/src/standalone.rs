@@ -104,7 +104,7 @@ impl Standalone {
             let feed = Arc::new(Feed::new(shard, worker, backlog, next - 1));
             let log = recovery.log.clone();
             let state = recovery.state.clone();
-            let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
+            let keep_bytes = host.options.isolated.map_or(0, |isolated| isolated.log_bytes_max);
             let next_index = AtomicU64::new(next);
 
             let journal = LocalJournal { log, state, feed: feed.clone(), next_index, keep_bytes };
@@ -357,13 +357,13 @@ impl Journal for LocalJournal {
 impl Membership for Standalone {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
         let host = &self.host;
-        if host.options.provisional.is_none() && host.catalog().version() < SUPPORTED {
+        if host.options.isolated.is_none() && host.catalog().version() < SUPPORTED {
             let raised = self.propose_until_applied(Command::RaiseVersion { version: SUPPORTED });
             futures::executor::block_on(raised).map_err(Error::cluster)?;
         }
 
         // An isolated member first determines its view.
-        host.replicated.set_delivering(host.options.provisional.is_none());
+        host.replicated.set_delivering(host.options.isolated.is_none());
         host.update_runs();
         let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica, true));
         for led in futures::executor::block_on(join_all(led)) {

@@ -181,7 +181,7 @@ pub struct MemberView {
     /// The services that it cannot send alerts through.
     pub unusable_services: Vec<ServiceView>,
     /// Its last period without quorum.
-    pub alone: Option<AloneView>,
+    pub alone: Option<IsolationView>,
     /// It is the reporting member.
     pub this: bool,
 }
@@ -195,7 +195,7 @@ impl MemberView {
 /// A period in which a member was isolated and continued without quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
-pub struct AloneView {
+pub struct IsolationView {
     /// When it began, in seconds since the Unix epoch.
     pub since: i64,
     /// When it finished backfilling its points. `None` until then.

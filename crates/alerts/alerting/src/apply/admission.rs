@@ -6,7 +6,7 @@
 use super::Verdict;
 use crate::log::{GroupKey, KnownLevel};
 use crate::record::Origin;
-use crate::{Alert, Alerting, Hold};
+use crate::{Alert, Facts, Hold};
 use alert_types::aggregate::via;
 use alert_types::{Handler, NO_SHARD};
 use model::{Event, Level, Name, Time};
@@ -55,7 +55,7 @@ pub(super) fn refusal(handler: &Handler, event: &Event, previous_level: Level, n
     }
 }
 
-impl Alerting {
+impl Facts {
     /// Decides whether an event enters a handler's queue, and returns its previous level if so. A check that stops the
     /// event also records in the log what that means for the receiver.
     pub(super) fn admit(

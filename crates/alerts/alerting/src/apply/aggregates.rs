@@ -1,7 +1,7 @@
 //! Turns the events in the queue of an `aggregate` handler into summaries. `plan` decides when.
 
 use super::{ApplyContext, QueueChanges};
-use crate::Alerting;
+use crate::Facts;
 use crate::log::KnownLevel;
 use crate::outbox::SUMMARY_BYTES_MAX;
 use alert_types::aggregate::summary_event;
@@ -20,7 +20,7 @@ struct Group<'a> {
     alerts: BTreeMap<&'a str, &'a EventState>,
 }
 
-impl Alerting {
+impl Facts {
     /// A plan may be committed twice, so it names the first event of its window.
     pub(super) fn summarize_from(&mut self, first: DeliveryId, context: ApplyContext) -> QueueChanges {
         let Some(first) = self.outbox.delivery(first.0) else { return QueueChanges::default() };

@@ -3,7 +3,7 @@
 
 use crate::record::Source;
 use crate::resets::Reset;
-use crate::{Alert, AlertKey, Alerting};
+use crate::{Alert, AlertKey, Facts};
 use model::{Event, Level, Name};
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ fn key_of_node(event: &Event) -> Option<AlertKey> {
     Some(AlertKey::of_event(event.topics.first()?, &event.state.id.as_str().into(), event))
 }
 
-impl Alerting {
+impl Facts {
     /// Gives an alert of a stopped task to the node that has continued from its level, and may never repeat it.
     pub(super) fn inherit(&mut self, event: &Event) {
         let id = Name::from(event.state.id.as_str());

@@ -6,7 +6,7 @@ use crate::hold::INHIBITOR_GRACE;
 use crate::record::{Origin, SelectedAlert};
 use crate::resets::Reset;
 use crate::scripts::{DELETED, task_of_topic};
-use crate::{Alert, AlertKey, Alerting, Error, Topic, received};
+use crate::{Alert, AlertKey, Error, Facts, Topic, received};
 use alert_types::Delivery;
 use alert_types::notes::{Ending, Fact};
 use model::{Event, EventState, Level, Name, Time};
@@ -38,7 +38,7 @@ pub fn resolved_state(state: &EventState, author: &str, comment: &str, now: Time
     }
 }
 
-impl Alerting {
+impl Facts {
     /// Ends the alerts that still have the level that the user saw. The next bad point fires them again.
     pub fn resolve(
         &mut self,

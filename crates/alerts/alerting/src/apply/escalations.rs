@@ -1,17 +1,17 @@
 //! Starts the timers of `escalate` handlers, and copies alerts to the topics that they escalate to.
 //!
-//! The log has one timer for each ID. While tasks [share an ID](Alerting::is_shared), `plan` times each alert by its record.
+//! The log has one timer for each ID. While tasks [share an ID](Facts::is_shared), `plan` times each alert by its record.
 
 use super::admission::{Step, refusal};
 use super::{ApplyContext, QueueChanges, Verdict};
 use crate::log::{GroupKey, KnownLevel, LastDelivery};
 use crate::record::{Origin, SelectedAlert};
 use crate::subscription::DeliveryMode;
-use crate::{Alert, Alerting};
+use crate::{Alert, Facts};
 use alert_types::{Escalate, Handler, Role};
 use model::{Level, Name};
 
-impl Alerting {
+impl Facts {
     /// Records since when an alert matches an `escalate` handler without being in its topic at that level.
     pub(super) fn time_escalation(
         &mut self,

@@ -8,7 +8,7 @@ use crate::log::digest;
 use crate::outbox::NewDelivery;
 use crate::record::{self, Origin};
 use crate::rejoin::MemberMode;
-use crate::{Alert, AlertKey, Alerting, HoldScope, Order};
+use crate::{Alert, AlertKey, Facts, Order};
 use alert_types::{DeliveryId, Handler, HandlerSpec, InhibitorSource, NO_SHARD, Role};
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ struct AdmittedDelivery {
     tags: Option<TagSet>,
 }
 
-impl Alerting {
+impl Facts {
     /// Accepts each event once.
     pub fn publish(&mut self, order: Order, events: &[Arc<Event>], context: ApplyContext) -> QueueChanges {
         self.clock = context.now;
@@ -142,7 +142,7 @@ impl Alerting {
                 }
                 self.identify_import(event);
                 self.confirm_in_isolation(event);
-                self.observe(event, self.clock);
+                self.note_report(event, self.clock);
                 return (Disposition::NoAlert, Vec::new());
             }
         };
@@ -157,7 +157,7 @@ impl Alerting {
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, &publication.alert, reason, &topics);
         self.enqueue(event, publication.deliveries);
-        self.observe(event, self.clock);
+        self.note_report(event, self.clock);
 
         for decision in topics.iter() {
             self.bound_recovered(&decision.topic);
@@ -270,7 +270,7 @@ impl Alerting {
     }
 
     fn step<'a>(&self, topic: &'a Name, id: &'a Name, event: &'a Event, alert: &Alert) -> Step<'a> {
-        let hold = |alert| self.hold(HoldScope::Queue, topic, alert, self.clock);
+        let hold = |alert| self.queue_hold(topic, alert, self.clock);
         let latest = self.topics.latest(topic, id);
         let was_held = latest.and_then(hold).is_some();
         let is_silenced_import =

@@ -2,11 +2,11 @@
 
 use super::{ApplyContext, QueueChanges};
 use crate::record::Origin;
-use crate::{Alert, Alerting, Error, HoldScope};
+use crate::{Alert, Error, Facts};
 use alert_types::{Handler, HandlerSpec, Role, check_topic_name};
 use model::{Level, Name};
 
-impl Alerting {
+impl Facts {
     pub fn define_handler(&mut self, topic: &Name, spec: &HandlerSpec) -> Result<(), Error> {
         let handler = checked(topic, spec)?;
         if self.handler(topic, &spec.id).is_some() {
@@ -120,7 +120,7 @@ impl Alerting {
             let is_withheld = alert.origin != Origin::Imported
                 && alert.ack.is_none()
                 && alert.withheld.is_some()
-                && self.hold(HoldScope::Topic, topic, &alert, now).is_some();
+                && self.topic_hold(topic, &alert, now).is_some();
             if !catches_up && !is_withheld {
                 continue;
             }

@@ -4,7 +4,7 @@ use super::{Disposition, TopicDecision, Verdict};
 use crate::log::GroupKey;
 use crate::outbox::DroppedDelivery;
 use crate::results::Content;
-use crate::{Alert, Alerting, Hold};
+use crate::{Alert, Facts, Hold};
 use alert_types::history::MESSAGE_BYTES_MAX;
 use alert_types::{Cause, Change, DropReason, LostDelivery, clip};
 use model::{Event, Level, Name, Time};
@@ -18,7 +18,7 @@ fn notified(decision: &TopicDecision) -> impl Iterator<Item = Name> {
     handlers.map(|(handler, _)| handler.id.clone())
 }
 
-impl Alerting {
+impl Facts {
     pub(super) fn note_change(
         &mut self,
         event: &Event,

@@ -2,12 +2,12 @@
 
 use super::admission::refusal;
 use crate::record::{Origin, Source};
-use crate::{Alert, Alerting};
+use crate::{Alert, Facts};
 use alert_types::Role;
 use model::{Event, Level, Name};
 use std::sync::Arc;
 
-impl Alerting {
+impl Facts {
     /// Gives an imported alert the task and the tags that its node has reported, so that silences, routes and escalations find it.
     pub(super) fn identify_import(&mut self, event: &Event) {
         // Other restoring events describe no point.

@@ -1,7 +1,7 @@
 //! Silences and acknowledgements.
 
 use crate::record::SelectedAlert;
-use crate::{Alert, Alerting, Error, Hold};
+use crate::{Alert, Error, Facts, Hold};
 use alert_types::notes::{Fact, clipped};
 use alert_types::{Ack, EventKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// Alerts that can be acknowledged at a time.
 pub const ACKS_MAX: usize = 10_000;
 
-impl Alerting {
+impl Facts {
     pub fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Error> {
         let mut silence = Silence::new(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {

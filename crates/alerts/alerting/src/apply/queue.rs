@@ -1,15 +1,16 @@
 //! Bounds the queues, and records what a receiver misses when an event does not reach it, so that `plan` can catch up.
 
 use super::{ApplyContext, QueueChanges};
+use crate::facts::invariants;
 use crate::log::{Failure, GroupKey, KnownLevel};
 use crate::outbox::DroppedDelivery;
-use crate::{Alert, Alerting, invariants};
+use crate::{Alert, Facts};
 use alert_types::notes::Fact;
 use alert_types::{Delivery, DeliveryId, DropReason};
 use model::{Event, Level};
 use std::collections::BTreeSet;
 
-impl Alerting {
+impl Facts {
     /// Notes that a receiver misses a change from `level`.
     pub(super) fn fall_behind(&mut self, key: &GroupKey, level: Level) {
         if !self.log.get(key).is_behind() {

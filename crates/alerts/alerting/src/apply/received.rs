@@ -3,7 +3,7 @@
 use super::{ApplyContext, QueueChanges};
 use crate::received::{self, RECEIVED, RECEIVED_MAX};
 use crate::record::Origin;
-use crate::{Alert, Alerting, Error};
+use crate::{Alert, Error, Facts};
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ fn renewed(known: &Alert, report: &Event) -> Alert {
     renewed
 }
 
-impl Alerting {
+impl Facts {
     /// Whether [`Self::receive`] would only move the alert's deadline.
     pub fn is_renewal(&self, report: &Event) -> bool {
         let known = self.topics.latest(RECEIVED, &report.state.id).filter(|known| known.is_firing());
@@ -60,7 +60,7 @@ impl Alerting {
                     self.put_alert(&topic, renewed);
                 }
                 self.confirm_in_isolation(event);
-                self.observe(event, context.now);
+                self.note_report(event, context.now);
             }
 
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));

@@ -7,7 +7,7 @@ use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Comparison, Report};
 use crate::resets::Reset;
-use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
+use crate::{Alert, AlertKey, Facts, Hold};
 use alert_types::notes::Fact;
 use alert_types::{Delivery, EventKey, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
@@ -19,7 +19,7 @@ const ISOLATED: &str = "isolated:member=";
 /// The measurement of the `stats` node. Its points come from the clock, so no backfill reproduces them.
 const COUNTS: &str = "stats";
 
-impl Alerting {
+impl Facts {
     /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
     pub fn isolate(&mut self, member: &Name, context: ApplyContext) -> QueueChanges {
         self.rejoins.fork = Some(self.revision - 1);
@@ -108,34 +108,6 @@ impl Alerting {
         for key in self.log.entries().keys().cloned().collect::<Vec<_>>() {
             self.tidy(&key);
         }
-    }
-
-    /// What has changed or was delivered in this isolated member after the command at `index`.
-    pub fn reports_after(&self, index: u64) -> Vec<Report> {
-        let index = index.max(self.rejoins.fork.unwrap_or(0));
-        let is_new = |entry: &LogEntry| entry.sent.is_some_and(|sent| sent.index > index);
-        let groups = self.log.entries().iter().filter(|(_, entry)| entry.listing.is_some() && is_new(entry));
-        let groups: Vec<_> = groups.collect();
-        let listed = groups.iter().flat_map(|(_, entry)| entry.listed());
-        let routed: BTreeSet<&Name> = listed.map(|(_, listed)| &listed.key.id).collect();
-
-        let mut reports = Vec::new();
-        for (name, topic) in self.topics.iter() {
-            for (id, alert) in topic.ids().zip(topic.latest()) {
-                let keys = self.log.keys(name, id).into_iter().filter(|key| is_new(self.log.get(key)));
-                let entries: Vec<_> = keys.map(|key| (key.clone(), self.log.get(&key).clone())).collect();
-                let is_omitted =
-                    self.partial_view.as_ref().is_some_and(|view| view.omits(alert, routed.contains(id)));
-                if (alert.revision > index && !is_omitted) || !entries.is_empty() {
-                    let deadline = self.deadlines.get(id).filter(|_| **name == *RECEIVED);
-                    let alert = Box::new(Alert { sample: None, ..alert.clone() });
-                    reports.push(Report::Alert { topic: name.clone(), alert, deadline, entries });
-                }
-            }
-        }
-
-        reports.extend(groups.into_iter().map(|(key, entry)| Report::Group(key.clone(), entry.clone())));
-        reports
     }
 
     /// `fork` is the last command that both the member and the cluster had applied before the isolation.
@@ -399,7 +371,7 @@ impl Alerting {
             let latest = self.topics.latest(topic, id);
             let level = latest.map_or(Level::Ok, Alert::level);
             let is_held = latest.is_some_and(|alert| {
-                alert.is_firing() && self.hold(HoldScope::Topic, topic, alert, context.now).is_some()
+                alert.is_firing() && self.topic_hold(topic, alert, context.now).is_some()
             });
 
             // The backfill has only just reproduced a level that the member has had for longer.

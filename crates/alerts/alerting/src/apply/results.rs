@@ -6,13 +6,13 @@ use crate::outbox::NewDelivery;
 use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
 use crate::subscription::DeliveryMode;
-use crate::{Alert, Alerting};
+use crate::{Alert, Facts};
 use alert_types::notes::{Fact, clipped};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use model::{Event, Level, Name, Time};
 use std::sync::Arc;
 
-impl Alerting {
+impl Facts {
     /// `None` if the handler was deleted.
     pub fn key_of(&self, delivery: &Delivery) -> Option<GroupKey> {
         let id = self.topics.shared_id(&delivery.topic, &delivery.event.state.id);

@@ -3,7 +3,7 @@
 
 use crate::log::KnownLevel;
 use crate::scripts::{DELETED, task_of_topic};
-use crate::{Alerting, Topic};
+use crate::{Facts, Topic};
 use alert_types::{Handler, HandlerSpec};
 use model::Name;
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ pub(super) fn is_same_receiver(old: &HandlerSpec, new: &HandlerSpec) -> bool {
     (&old.kind, &old.options) == (&new.kind, &new.options)
 }
 
-impl Alerting {
+impl Facts {
     /// Gives the new handlers of `topic` the ids of their predecessors. A handler with the same kind
     /// and options is the same receiver. One of the same kind that is left over on both sides was edited.
     pub(super) fn keep_handler_ids(&self, topic: &Name, handlers: &mut [Handler]) {

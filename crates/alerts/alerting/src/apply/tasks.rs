@@ -3,7 +3,7 @@
 use crate::hold::RELOAD_GRACE;
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
-use crate::{AlertKey, Alerting, Error, Hold, Topic};
+use crate::{AlertKey, Error, Facts, Hold, Topic};
 use alert_types::{Handler, HandlerSpec, check_topic_name};
 use model::Name;
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ pub enum TaskChange {
     Deleted(Name),
 }
 
-impl Alerting {
+impl Facts {
     pub fn follow_task(&mut self, change: TaskChange) {
         let held_until = self.clock.saturating_add(RELOAD_GRACE);
         match change {
@@ -80,8 +80,7 @@ impl Alerting {
 
     fn set_task_state(&mut self, task: &Name, state: TaskState) {
         if state != TaskState::Running && !self.scripts.is_stopped(task) && self.topics.has_firing(task) {
-            self.holds.stopping.retain(|_, until| *until > self.clock);
-            self.holds.note_stop(task, self.clock);
+            self.sightings.stops.push((task.clone(), self.clock));
         }
 
         self.groups.touch_sources(task);

@@ -6,7 +6,7 @@ use super::{TopicDecision, Verdict};
 use crate::log::{GroupKey, ListedAlert};
 use crate::record::Origin;
 use crate::results::{Content, HoldChange};
-use crate::{Alert, Alerting};
+use crate::{Alert, Facts};
 use alert_types::incident::Acknowledgement;
 use alert_types::notes::{Ending, Fact, Notes, Recipient, clipped};
 use alert_types::tally::{Counts, Tallies};
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 /// An alert that a notification has, with the number of the change that it reports, unless that has left the history.
 type Reported<'a> = (Labels<'a>, Option<u64>);
 
-impl Alerting {
+impl Facts {
     /// Begins the notes of a new change, with what its command has decided.
     pub(super) fn begin_notes(&mut self, number: u64, alert: &Alert, topics: &[TopicDecision]) {
         self.history.put_notes(number, Notes::new(self.clock));

@@ -2,12 +2,12 @@
 
 use crate::log::EntryKind;
 use crate::record::Origin;
-use crate::{Alert, Alerting, Hold, HoldScope, RECOVERED_MAX, Topic, received};
+use crate::{Alert, Facts, Hold, RECOVERED_MAX, Topic, received};
 use alert_types::EventKey;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeSet;
 
-impl Alerting {
+impl Facts {
     /// Sets the state of an alert, in place of that of its source.
     pub(super) fn put_alert(&mut self, topic: &Name, mut alert: Alert) {
         let id = self.topics.shared_id(topic, &alert.state.id);
@@ -26,7 +26,7 @@ impl Alerting {
         self.clock = now.unwrap_or(self.clock);
         let mut alert = self.imported(topic, state);
         self.topics.set_open(topic, true);
-        let hold = now.and_then(|now| self.hold(HoldScope::Topic, topic, &alert, now));
+        let hold = now.and_then(|now| self.topic_hold(topic, &alert, now));
         alert.withheld = hold.filter(|hold| matches!(hold, Hold::Silenced(_))).map(Box::new);
 
         // The topic's tasks may be running already, as from the load directory.

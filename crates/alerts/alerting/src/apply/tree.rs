@@ -1,6 +1,6 @@
 //! Replaces the routing tree. Integrations are named by receiver and position, but a log belongs to the endpoint.
 
-use crate::Alerting;
+use crate::Facts;
 use crate::log::Listing;
 use crate::subscription::{Tree, compile_routes};
 use alert_types::{Role, receiver_topic};
@@ -100,7 +100,7 @@ fn is_still_older(old: &Tree, new: &Routes) -> bool {
         && secret_files::without(&old.routes.document) == secret_files::without(&new.document)
 }
 
-impl Alerting {
+impl Facts {
     pub fn set_routes(&mut self, json: Option<&str>) {
         let routes = json.map(compile_routes);
         // The load directory applies its file at every start, which must not change what an older tree matches.
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn the_files_of_secrets_do_not_change_what_an_older_tree_matches() {
         let mut document = json!({ "route": { "receiver": "ops" }, "receivers": [{ "name": "ops" }] });
-        let mut alerting = Alerting::default();
+        let mut alerting = Facts::default();
         alerting.install_tree(Some(Tree::new(compile_routes(&document.to_string()), false)));
         let mut sees_derived_labels = |document: &Value| {
             alerting.set_routes(Some(&document.to_string()));

@@ -1,47 +1,18 @@
 //! The end of a trial. The log says that receivers have what the trial withheld, while they have what another server has sent.
 
-use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId};
-use crate::plan::group::listed;
+use crate::log::{GroupKey, KnownLevel, Listing, ReceiverId, listed};
 use crate::record::Origin;
 use crate::resets::Reset;
 use crate::subscription::DeliveryMode;
-use crate::{Alert, AlertKey, Alerting};
+use crate::{Alert, AlertKey, Facts, Trial};
 use alert_types::{DeliveryId, EventKey, Role};
 use model::{EventState, Level, Name, Time};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Whether a cluster runs without side effects. A cluster has at most one trial, before it first notifies anybody.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Trial {
-    #[default]
-    None,
-    Running {
-        since: Time,
-    },
-    Ended {
-        /// The index of the command.
-        index: u64,
-    },
-    /// A member has asked for one while the cluster was live. That stays so, even if all definitions are deleted.
-    Declined,
-}
-
-impl Trial {
-    pub fn is_running(self) -> bool {
-        matches!(self, Trial::Running { .. })
-    }
-
-    /// Whether a member that reports after the end has withheld what it planned with the state of this index.
-    pub(super) fn has_withheld(self, planned: u64) -> bool {
-        matches!(self, Trial::Ended { index } if planned < index)
-    }
-}
-
 type Levels = BTreeMap<EventKey, Level>;
 
-impl Alerting {
+impl Facts {
     /// `shown` are the topics and states of the alerts that fire on the other server.
     pub fn end_trial(&mut self, shown: &[(Name, EventState)], now: Time) {
         if !self.trial.is_running() {

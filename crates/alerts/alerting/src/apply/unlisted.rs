@@ -4,7 +4,7 @@ use super::admission::{Step, refusal};
 use crate::capacity::Account;
 use crate::received::{self, RECEIVED};
 use crate::record::Origin;
-use crate::{Alert, AlertKey, Alerting, HoldScope};
+use crate::{Alert, AlertKey, Facts};
 use alert_types::Role;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(super) struct Allocation {
     pub unlisted_level: Option<Level>,
 }
 
-impl Alerting {
+impl Facts {
     /// Replaces the members' limits, and evicts the recovered alerts that exceed them.
     pub fn limit_alerts(&mut self, limits: BTreeMap<u64, u64>) {
         self.capacity.edit().limits = limits;
@@ -171,7 +171,7 @@ impl Alerting {
         if is_routed {
             alert.phase.routed.get_or_insert_with(|| event.tags.clone());
         }
-        alert.withheld = self.hold(HoldScope::Queue, topic, &alert, self.clock).map(Box::new);
+        alert.withheld = self.queue_hold(topic, &alert, self.clock).map(Box::new);
         self.topics.set_open(topic, true);
         self.put_alert(topic, alert);
         targets

@@ -15,7 +15,7 @@ pub(super) fn check(state: &Alerting, key: &GroupKey, plan: Plan, context: Conte
 }
 
 fn is_left_from_downtime(state: &Alerting, key: &GroupKey, plan: &Plan, context: Context<'_>) -> bool {
-    if state.downtime.is_none() || plan.page_due_since().is_none() {
+    if state.local.downtime.is_none() || plan.page_due_since().is_none() {
         return false;
     }
 
@@ -54,7 +54,8 @@ fn is_due_by_timer(state: &Alerting, plan: &Plan, context: Context<'_>) -> bool 
     // To an isolated member, the end of a hold is no evidence that the alert still fires.
     // With a partial view, every notification needs such evidence anyway.
     let follows_hold = plan.reason == Reason::Firing && context.released.is_some();
-    plan.reason.is_timer() || (follows_hold && state.mode().is_isolated() && state.partial_view.is_none())
+    plan.reason.is_timer()
+        || (follows_hold && state.mode().is_isolated() && state.local.partial_view.is_none())
 }
 
 /// The unheld alerts of a group, with each summary replaced by the alerts that it stands for.

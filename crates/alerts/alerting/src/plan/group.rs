@@ -6,7 +6,6 @@ mod notification;
 mod schedule;
 mod survey;
 
-pub(crate) use notification::listed;
 pub(crate) use schedule::{flush_schedule, next_flush};
 pub(crate) use survey::{has_later_event, is_acknowledged};
 

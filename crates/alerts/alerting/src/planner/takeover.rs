@@ -3,9 +3,9 @@
 
 mod recoveries;
 
-use crate::displaced::HANDOVER_MAX;
-use crate::log::{EntryKind, GroupKey, KnownLevel, Listing, LogEntry, ReceiverId};
-use crate::plan::group::{is_acknowledged, listed, next_flush};
+use crate::log::{EntryKind, GroupKey, KnownLevel, Listing, LogEntry, ReceiverId, listed};
+use crate::plan::group::{is_acknowledged, next_flush};
+use crate::record::HANDOVER_MAX;
 use crate::results::{Content, Outcome, PlanResult};
 use crate::subscription::DeliveryMode;
 use crate::{Alert, AlertKey, Alerting, Hold, HoldScope};
@@ -193,7 +193,7 @@ fn candidates(state: &Alerting, now: Time) -> Vec<Candidate<'_>> {
         }
     }
 
-    for (topic, record) in state.displaced.iter().filter(|(topic, _)| state.is_routed(topic)) {
+    for (topic, record) in state.local.displaced.iter().filter(|(topic, _)| state.is_routed(topic)) {
         if let Some(alert) = just_ended(state, record) {
             let key = AlertKey::new(topic, &record.state.id.as_str().into(), record);
             found.push(Candidate { key, alert, end: Some(record) });

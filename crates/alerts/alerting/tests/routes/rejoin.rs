@@ -18,7 +18,7 @@ impl Story {
     fn with_partial_view() -> Story {
         let mut story = Story::routed(json!({}));
         story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
-        story.member.catalog.alerting_mut().partial_view = Some(PartialView::default());
+        story.member.catalog.alerting_mut().local.partial_view = Some(PartialView::default());
         story
     }
 
@@ -165,7 +165,7 @@ fn a_full_view_reminds_after_an_interruption_once_the_source_reports_or_two_minu
 fn a_point_from_before_the_isolation_pages_but_does_not_show_that_its_source_reports_here() {
     let mut story = Story::routed(json!({"group_interval": "10s", "repeat_interval": "30s"}));
     story.apply(Command::Isolate { member: "m".into(), now: 0, limits: Default::default() });
-    story.member.catalog.alerting_mut().first_isolated_entries = vec![story.member.index + 2];
+    story.member.catalog.alerting_mut().local.first_isolated_entries = vec![story.member.index + 2];
     story.publish_by("first").until(20);
 
     story.member.catalog.alerting_mut().age_observations(story.now, false);
@@ -200,7 +200,7 @@ fn the_majority_closes_a_group_later_while_a_member_may_be_isolated() {
     for (may_have_isolated_peer, closed) in [(false, "90 webhook0 -a"), (true, "140 webhook0 -a")] {
         let mut story = Story::routed(json!({}));
         story.level("a", Critical).until(80).level("a", Ok);
-        story.member.catalog.alerting_mut().may_have_isolated_peer = may_have_isolated_peer;
+        story.member.catalog.alerting_mut().local.may_have_isolated_peer = may_have_isolated_peer;
         assert_eq!(story.until(200).got, ["30 webhook0 +a", closed]);
     }
 }
@@ -209,7 +209,7 @@ fn the_majority_closes_a_group_later_while_a_member_may_be_isolated() {
 fn the_later_closing_of_a_group_does_not_delay_its_next_alert() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(80).level("a", Ok);
-    story.member.catalog.alerting_mut().may_have_isolated_peer = true;
+    story.member.catalog.alerting_mut().local.may_have_isolated_peer = true;
     story.until(100);
 
     let command = story.publication("b", Critical, |_| ());

@@ -3,7 +3,6 @@
 use super::{Explanation, RuleScope, explain, suggest, tag_matchers};
 use api_types::WhyAll;
 use catalog::Status;
-use engine::summaries::watchers;
 use engine::{Engine, TaskError};
 use futures::StreamExt;
 use model::Time;
@@ -51,7 +50,7 @@ pub async fn why_all(
     let scope = if rule_count > ASKED_RULES_MAX && !names_rule { RuleScope::Active } else { scope };
 
     let mut candidates = enabled.clone();
-    if let Some(watchers) = watchers(&engine.host, &*engine.membership, matchers).await {
+    if let Some(watchers) = engine.watchers(matchers).await {
         // The shards know only those series of a rule group that have had an alert.
         let is_known = |task: &Task| task.rule_group().is_none() || scope == RuleScope::Active;
         candidates.retain(|id| {

@@ -36,7 +36,7 @@ pub(super) async fn similar_values(
             purpose: Purpose::List,
             limit: CANDIDATES_MAX,
         };
-        let summary = crate::summary(engine, &request).await;
+        let summary = engine.summary(&request).await;
         let known: Vec<&str> = summary.groups.iter().filter_map(|entry| entry.group.tags.get(tag)).collect();
         if !known.contains(&value)
             && let Some(nearest) = tick::did_you_mean(value, known)

@@ -66,7 +66,7 @@ impl Actor {
         let engine = self.engine();
         let _permit = engine.begin_change().await?;
         let functions = engine.functions_for(script.text).await;
-        let server = engine.host.configuration.server.load_full();
+        let server = engine.server();
         let admit = || {
             let mut wanted = script.uses(&functions, &server)?;
             wanted.retain(takes_effect);

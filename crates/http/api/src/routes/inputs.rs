@@ -100,7 +100,7 @@ async fn remote_write(mut call: Call) -> Reply {
 
 /// Ends the series that a request has marked as stale, unless their scrape turns out to have failed.
 fn end_stale_series(call: &Call, place: (String, String), staleness: Staleness) {
-    call.server.engine.host.targets.note_failed_scrapes(staleness.failed_scrapes);
+    call.server.engine.own_targets().note_failed_scrapes(staleness.failed_scrapes);
     call.server.engine.confirm_stale_markers(place, staleness.confirmations);
 }
 

@@ -18,7 +18,7 @@ use std::cmp::Reverse;
 /// GET /trial
 pub async fn show(call: Call) -> Reply {
     let engine = &call.server.engine;
-    let (withheld, missing) = engine::withheld(&engine.host, &*engine.membership).await;
+    let (withheld, missing) = engine.withheld().await;
     let mut latest: Vec<_> =
         withheld.iter().flat_map(|(kind, all)| all.latest.iter().map(move |effect| (kind, effect))).collect();
     latest.sort_by_key(|(_, effect)| Reverse(effect.time));
@@ -49,7 +49,7 @@ pub async fn show(call: Call) -> Reply {
 pub async fn tasks(call: Call) -> Reply {
     let engine = &call.server.engine;
     Reply::object(ComparedTasks {
-        tasks: engine.host.router.tasks().iter().map(|task| compared(engine, task)).collect(),
+        tasks: engine.running_tasks().iter().map(|task| compared(engine, task)).collect(),
         unannounced: unannounced(&engine.catalog()),
     })
 }

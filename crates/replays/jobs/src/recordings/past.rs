@@ -130,7 +130,7 @@ impl Jobs {
             points: VecDeque::new(),
             next: Some(PieceRequest { received: received.to_vec(), shard, since, from: None }),
         };
-        let mut sources: Vec<Source> = (0..self.engine.host.options.shards).map(source).collect();
+        let mut sources: Vec<Source> = (0..self.engine.options().shards).map(source).collect();
 
         let mut first = None;
         loop {
@@ -193,7 +193,7 @@ impl Jobs {
     /// The members that may lead a shard, the most likely one first.
     fn replicas_of(&self, shard: u32) -> Vec<MemberId> {
         let catalog = self.engine.catalog();
-        let Some(place) = catalog.place(shard) else { return vec![self.engine.host.replicated.me] };
+        let Some(place) = catalog.place(shard) else { return vec![self.engine.member_id()] };
         let others = place.replicas.iter().filter(|member| **member != place.leader);
         std::iter::once(place.leader).chain(others.copied()).collect()
     }

@@ -138,7 +138,7 @@ impl Jobs {
         queries: &Queries,
         job: &Job,
     ) -> Result<u64, Failure> {
-        let influx = &*self.engine.host.effects.influx.load_full();
+        let influx = &*self.engine.influxdbs();
         let local = &self.local;
         self.check_trial(queries)?;
 

@@ -108,7 +108,7 @@ impl Jobs {
 
     /// Waits for all members to flush their points. Returns a remark about missing ones.
     async fn last_points(&self, id: &Name) -> String {
-        let me = self.engine.host.replicated.me;
+        let me = self.engine.member_id();
         let mut members = vec![me];
         members.extend(self.engine.catalog().members().map(|member| member.id).filter(|id| *id != me));
 

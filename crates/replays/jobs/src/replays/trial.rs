@@ -112,7 +112,7 @@ impl Jobs {
         data: &TrialData,
     ) -> Result<Comparison, TaskError> {
         self.catch_up().await?;
-        let me = self.engine.host.replicated.me;
+        let me = self.engine.member_id();
 
         // Report script errors before collecting any data.
         let check = self.engine.begin_check().await?;

@@ -47,7 +47,7 @@ impl ReplayWorld {
     }
 
     fn influx(&self) -> Arc<Clusters> {
-        self.engine.host.effects.influx.load_full()
+        self.engine.influxdbs()
     }
 
     /// Returns early if the job is stopped.
@@ -66,7 +66,7 @@ impl World for ReplayWorld {
                 self.sleep(left);
             }
         }
-        !self.job.is_stopped() && !self.engine.host.is_stopping()
+        !self.job.is_stopped() && !self.engine.is_stopping()
     }
 
     fn progress(&mut self, done: f64) {

@@ -11,7 +11,7 @@ use alerting::log::GroupKey;
 use alerting::outbox::Row;
 use alerting::resets::for_all_tasks;
 use alerting::subscription::{Tree, compile_routes};
-use alerting::{AlertKey, Alerting, TopicDefinition};
+use alerting::{AlertKey, Facts, TopicDefinition};
 use model::Name;
 use std::mem::take;
 use std::sync::Arc;
@@ -37,8 +37,8 @@ fn pair(key: fn(Name, Name) -> Key) -> impl Fn((Name, Name)) -> Key {
     move |(first, second)| key(first, second)
 }
 
-pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
-    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
+pub fn take_changed(state: &mut Facts) -> Vec<Key> {
+    let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let (receivers, entries) = log.take_changed();
     let mut keys: Vec<Key> =
         take(&mut topics.changed_definitions).into_iter().map(Key::TopicDefinition).collect();
@@ -76,8 +76,8 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
 }
 
 /// Some have no value.
-pub fn keys(state: &Alerting) -> Vec<Key> {
-    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
+pub fn keys(state: &Facts) -> Vec<Key> {
+    let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let mut keys =
         vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork, Key::Trial];
     keys.push(Key::Capacity);
@@ -107,8 +107,8 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     keys
 }
 
-pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
-    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
+pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
+    let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let silence = |id: Name, sees_derived_labels| {
         Some(
             &holds
@@ -167,10 +167,10 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
 }
 
 /// A delivery must follow its event. All other keys may come in any order.
-pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
+pub fn load(state: &mut Facts, key: Key, value: &[u8]) -> Result<(), Error> {
     use codec::decode;
 
-    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
+    let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
         Key::Capacity => *state.capacity.edit() = decode("the limits of alerts", value)?,

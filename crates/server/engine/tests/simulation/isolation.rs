@@ -25,7 +25,7 @@ fn the_majority_suspects_an_isolation_until_the_member_has_rejoined() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         let is_suspected = async |scene: &Scene| {
-            scene.on(1, async |engine| engine.catalog().alerting().may_have_isolated_peer).await
+            scene.on(1, async |engine| engine.catalog().alerting().local.may_have_isolated_peer).await
         };
         scene.story.isolate(3).await;
         until_async("the suspicion", async || is_suspected(&scene).await).await;

@@ -348,7 +348,7 @@ impl Member {
 
     /// Whether its disk has points from an isolation that the cluster may lack.
     pub fn has_isolation_data(&self) -> bool {
-        member::fork::exists(&self.dir.path().join("alone"))
+        isolation::copy::exists(&self.dir.path().join("alone"))
     }
 
     /// Whether the member has opened the data from an isolation.

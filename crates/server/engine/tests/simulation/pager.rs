@@ -184,7 +184,9 @@ async fn observe(team: Arc<Team>) {
 }
 
 fn has_full_view(engine: &Engine) -> bool {
-    engine.isolated_engine().is_some_and(|isolated| isolated.catalog().alerting().partial_view.is_none())
+    engine
+        .isolated_engine()
+        .is_some_and(|isolated| isolated.catalog().alerting().local.partial_view.is_none())
 }
 
 fn alert_ids() -> impl Iterator<Item = AlertId> {

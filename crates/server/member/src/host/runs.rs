@@ -45,7 +45,7 @@ impl Host {
         self.update_configuration();
 
         // Only the outer engine of an isolated member forwards points to recordings.
-        if self.options.provisional.is_none() {
+        if self.options.isolated.is_none() {
             self.update_taps(&self.catalog());
         }
 

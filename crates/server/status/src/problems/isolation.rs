@@ -1,7 +1,7 @@
 //! A rule about members that are or were isolated.
 
 use super::format::{count, critical, informational, span};
-use crate::{AloneView, ClusterStatus, MemberStatus, Problem, Subject};
+use crate::{ClusterStatus, IsolationView, MemberStatus, Problem, Subject};
 
 /// How long a past isolation is still reported.
 const REPORT_SECONDS: i64 = 3600;
@@ -9,7 +9,7 @@ const REPORT_SECONDS: i64 = 3600;
 pub(super) fn isolated(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let now = status.time_ms / 1000;
     for member in &status.members {
-        let Some(AloneView { since, until, points, differing }) = &member.alone else { continue };
+        let Some(IsolationView { since, until, points, differing }) = &member.alone else { continue };
         let name = status.name(&member.id);
         let is_rejoining =
             status.control.leader.is_some() && member.status == MemberStatus::Alive && !member.silent;

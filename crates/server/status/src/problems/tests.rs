@@ -88,7 +88,7 @@ const ROWS: &[Row] = &[
     ),
     (
         THREE,
-        |status| status.members[2].alone = Some(crate::AloneView::default()),
+        |status| status.members[2].alone = Some(crate::IsolationView::default()),
         &[(true, "it is rejoining", "wait until it has backfilled")],
     ),
     (

@@ -1,11 +1,11 @@
 //! Builds the notification of a routed group, and the log entry that follows from it.
 
 use super::survey::{Fate, FormerAlert, Survey};
-use crate::log::{GroupKey, ListedAlert, Listing, digest};
+use crate::log::{GroupKey, ListedAlert, Listing, digest, listed};
 use crate::plan::{Action, PlannedNotification, Reason};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
-use crate::{Alert, AlertKey, Hold};
+use crate::{Alert, Hold};
 use alert_types::incident::{Acknowledgement, Incident};
 use alert_types::notification::{Occasion, Urgency};
 use model::{Identity, Level, TagSet};
@@ -170,14 +170,4 @@ impl Survey<'_> {
             Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts, incident },
         )
     }
-}
-
-/// A firing alert as a notification lists it.
-pub(crate) fn listed(key: &AlertKey, alert: &Alert, labels: TagSet) -> ListedAlert {
-    let annotations = alert.routed_annotations();
-    let level = alert.level();
-    let starts = alert.starts();
-    let shown = routing::RoutedAlert { labels, annotations, level, starts, ends: None };
-    let recoverable = alert.source.recoverable || alert.source.is_summary();
-    ListedAlert { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
 }

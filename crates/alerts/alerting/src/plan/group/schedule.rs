@@ -112,7 +112,7 @@ impl Survey<'_> {
 
         // An isolated member may just have added an alert to the incident that this notification would close.
         let closes_incident = integration.send_resolved && !self.has_firing();
-        if closes_incident && self.state.may_have_isolated_peer {
+        if closes_incident && self.state.local.may_have_isolated_peer {
             return Some(flush.max(times.max()?.saturating_add(PEER_LEAD_MAX)));
         }
         Some(flush)

@@ -1,7 +1,7 @@
 //! Compares the alerts of a routed group with those that a receiver was last notified of.
 
 use crate::groups::{Group, GroupName};
-use crate::hold::GroupRecoveries;
+use crate::local::holds::GroupRecoveries;
 use crate::log::{EntryKind, GroupKey, ListedAlert, LogEntry};
 use crate::plan::Context;
 use crate::record::Origin;
@@ -223,7 +223,7 @@ fn notified_level(state: &Alerting, alert: &Alert, entry: &LogEntry, listed: Opt
     let Some(listed) = listed else { return Level::Ok };
 
     // A doubt about an older alert is left to the cluster. A doubt about this member's own attempt needs a retry.
-    let is_inherited = match (&state.partial_view, state.mode()) {
+    let is_inherited = match (&state.local.partial_view, state.mode()) {
         (Some(view), _) => alert.phase.since < view.began,
         // With a full view, that applies until its source reports, and only if a delivery has succeeded since it changed.
         (None, MemberMode::Isolated { fork }) => {

@@ -1,10 +1,10 @@
 //! Routed recoveries that the previous owner may have sent without recording them. The log still has their alerts as firing, so
 //! the next occurrence would not page.
 
-use crate::displaced::HANDOVER_MAX;
 use crate::log::{EntryKind, GroupKey, ListedAlert, Listing, ReceiverId};
 use crate::plan::group::{flush_schedule, has_later_event};
 use crate::plan::{Action, Context, LatestValues, firing_alerts, plan};
+use crate::record::HANDOVER_MAX;
 use crate::subscription::DeliveryMode;
 use crate::{Alert, AlertKey, Alerting};
 use model::{Name, Time};
@@ -25,7 +25,7 @@ pub(super) fn unrecorded(
     now: Time,
 ) -> Vec<(GroupKey, Listing)> {
     let mut recovered_at: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (topic, record) in state.displaced.iter().filter(|(_, record)| !record.is_firing()) {
+    for (topic, record) in state.local.displaced.iter().filter(|(_, record)| !record.is_firing()) {
         let key = AlertKey::new(topic, &record.state.id.as_str().into(), record);
         recovered_at.entry(key).or_default().push(record.phase.since);
     }

@@ -1,7 +1,7 @@
 //! Compares what a task reads with what is written.
 
 use super::Evidence;
-use member::samples::Measurement;
+use inspect::samples::Measurement;
 use member::task_stats::Ingress;
 use pipeline::Task;
 use pipeline::node::needs::Source;
