@@ -7,7 +7,7 @@ use std::process::Command;
 use test_support::checkout::{package_directory, root};
 
 /// The packages in the order of the data flow. Each may use only those before it.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member inspect notifier isolation test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member inspect notifier isolation test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 10] = [
@@ -27,7 +27,7 @@ const OWNED: [(&str, &str); 10] = [
 const FORBIDDEN: [(&str, &str); 2] = [("cluster", "farad-catalog"), ("shard", "farad-cluster")];
 
 /// Crates whose results depend only on their input.
-const PURE: &str = "gofmt status model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog frozen ide console-pages";
+const PURE: &str = "gofmt status model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert ide console-pages";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.
@@ -90,9 +90,8 @@ fn every_package_uses_only_what_stands_upstream() {
             let is_backend =
                 *package == "engine" && ["farad-insight", "farad-jobs", "farad-listeners"].contains(&&*name);
 
-            // The tests of `alerting` apply commands to a catalog, also across the upgrade from a frozen version.
-            let is_upgrade = ["alerting", "catalog"].contains(package)
-                && ["farad-catalog", "farad-frozen"].contains(&&*name);
+            // The tests of `alerting` apply commands to a catalog.
+            let is_catalog = *package == "alerting" && name == "farad-catalog";
 
             // Some tests of `api` compare a page of the console with the API.
             let is_console = *package == "api" && name == "farad-console-routes";
@@ -105,7 +104,7 @@ fn every_package_uses_only_what_stands_upstream() {
                 ]
                 .contains(&&*name)
                     || is_backend
-                    || is_upgrade
+                    || is_catalog
                     || is_console);
 
             if own.is_some_and(|place| place.is_none_or(|place| place >= at)) && !for_tests {

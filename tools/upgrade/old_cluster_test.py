@@ -4,6 +4,7 @@ It must exit with advice, and leave its data directory and the cluster usable by
 stopped once, the current build continues with everything. Builds the release before the last one, the first time.
 """
 
+import shutil
 import tempfile
 import time
 import unittest
@@ -15,7 +16,7 @@ from servers import API, current_binaries, deployment, wait_until, wait_until_he
 SCRIPT = "stream|from().measurement('m').groupBy('host')|cumulativeSum('v')|httpOut('sums')"
 HOSTS = 20
 # A new data directory has this format until its member has joined.
-INITIAL_FORMAT = 2
+INITIAL_FORMAT = 5
 
 
 class OldCluster(unittest.TestCase):
@@ -74,6 +75,7 @@ class OldCluster(unittest.TestCase):
         self.assertEqual(len(self.members[0].call("GET", "/cluster").json()["control"]["voters"]), 3)
         self.write_and_count(self.members[0])
         self.members.append(self.newcomer)
+        shutil.rmtree(self.newcomer.data)
         self.start(self.old, [self.newcomer])
         self.write_and_count(self.newcomer)
 

@@ -25,7 +25,7 @@ Released builds have stored and sent these bytes. To evolve a format (see docs/i
   - Never change existing bytes: do not add, remove, reorder or retype fields, or insert or reorder variants.
   - Append a variant, or add a new version of the type and convert the old one on read.
   - Gate new commands and messages on the cluster version.
-  - Keep old decoders in crates/upgrade/migrate.
+  - Keep old decoders in crates/upgrade.
   - Add the new samples with `UPDATE=1 cargo test --workspace --lib golden`, and run `make upgrade-test`.
 If you only renamed a field or variant, rename it in the sample file too, and leave the `bytes:` lines alone.";
 

@@ -16,7 +16,6 @@ ESTIMATES = {
     "engine/memory": 30.0,
     "engine/": 1.0,
     "pipeline-cases/": 3.0,
-    "frozen/released": 20.0,
     "tools/bench/": 5.0,
     "pipeline/": 0.5,
     "alerting/": 0.5,

@@ -93,7 +93,7 @@ pub struct Cause {
     pub fields: String,
     /// Topic and id of each handler that got the event, or a later one with the same level.
     pub notified: Vec<(Name, Name)>,
-    /// Someone acknowledged the alert at this level. Only cluster version 4 stores it, beside the cause.
+    /// Someone acknowledged the alert at this level. The catalog stores this beside the cause.
     #[serde(skip)]
     pub is_acknowledged: bool,
 }

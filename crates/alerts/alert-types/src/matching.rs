@@ -45,11 +45,6 @@ impl MatchExpression {
         tick::parse_lambda(text).map_or_default(|expression| lint::warnings(&expression))
     }
 
-    /// Whether `tags` has every tag that the expression names, even one that `isPresent` tests.
-    pub fn has_all_tags(&self, tags: &model::TagSet) -> bool {
-        self.lambda.references().iter().all(|name| tags.get(name).is_some())
-    }
-
     /// True if the handler gets the event. `previous_level` is the event's level in the topic before.
     /// Times of day are in UTC, so that all members agree. An event that causes an error is not handled.
     pub fn matches(&self, event: &Event, previous_level: Level, now: Time) -> Result<bool, String> {

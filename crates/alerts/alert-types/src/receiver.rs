@@ -5,7 +5,7 @@
 
 use model::Name;
 
-/// Users cannot name a topic with a space. Only the frozen versions use this directly.
+/// Users cannot name a topic with a space.
 pub const RECEIVER_PREFIX: &str = "receiver ";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

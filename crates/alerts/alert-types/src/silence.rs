@@ -34,7 +34,6 @@ const AUTHOR_BYTES_MAX: usize = 200;
 pub const COMMENT_BYTES_MAX: usize = 10_000;
 
 const VERSION_3_MATCHERS_MAX: usize = 20;
-const VERSION_3_COMMENT_BYTES_MAX: usize = 2000;
 
 /// A silence as a user defines it. Times are nanoseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -198,16 +197,6 @@ impl Silence {
         }
 
         Ok(Silence { spec, matchers, sees_derived_labels: true })
-    }
-
-    /// [`Self::new`] with the limits of cluster version 3 and earlier.
-    pub fn of_version_3(spec: SilenceSpec) -> Result<Silence, DefinitionError> {
-        let silence = Silence::new(spec)?;
-        if !silence.has_version_3_matchers() || silence.spec.comment.len() > VERSION_3_COMMENT_BYTES_MAX {
-            let why = "the silence's matchers or comment are too large before cluster version 4: upgrade all members";
-            return Err(DefinitionError::Silence(why.to_owned()));
-        }
-        Ok(Silence { sees_derived_labels: false, ..silence })
     }
 
     fn has_version_3_matchers(&self) -> bool {
@@ -489,7 +478,7 @@ pub(crate) mod tests {
 
         for matchers in [&many[..21], &["a=~.*dev.*|.*test.*|.*staging.*|.*qa.*"]] {
             let spec = spec("s", matchers, 1, 2);
-            assert!(Silence::new(spec.clone()).is_ok() && Silence::of_version_3(spec).is_err());
+            assert!(!Silence::new(spec).expect("valid").has_version_3_matchers());
         }
 
         let mut silences = Silences::default();

@@ -52,8 +52,6 @@ pub struct Facts {
     pub revision: u64,
     /// The time of the last command that had one.
     pub clock: Time,
-    /// Follows the catalog's version. Where `apply` differs from version 4, it asks this.
-    pub has_version_5: bool,
     pub topics: Topics,
     pub holds: Holds,
     pub log: Log,
@@ -200,7 +198,7 @@ impl Facts {
 
     /// Whether several tasks have records with an ID, so that each has timers of its own.
     pub(crate) fn is_shared(&self, topic: &str, id: &str) -> bool {
-        self.has_version_5 && self.topics.with_id(topic, id).len() > 1
+        self.topics.with_id(topic, id).len() > 1
     }
 
     /// The level that the topic `target` has of a task's alert which escalates to it.
@@ -209,9 +207,6 @@ impl Facts {
         let Some(latest) = self.topics.latest(target, id).filter(|latest| latest.is_firing()) else {
             return Level::Ok;
         };
-        if !self.has_version_5 {
-            return latest.level();
-        }
 
         let own = self.topics.alert(target, id, task);
         own.or(Some(latest).filter(|copy| !self.has_firing_original(copy))).map_or(Level::Ok, Alert::level)
@@ -308,7 +303,7 @@ impl Facts {
             self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
 
-        if self.has_version_5 && before.len() > 1 {
+        if before.len() > 1 {
             self.continue_escalations(topic, id);
         }
         self.update_groups(topic, id, &before);

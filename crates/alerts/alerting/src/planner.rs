@@ -218,7 +218,7 @@ impl Planner {
             let (plan, watch) =
                 decide(state, &key, &before, Context { now, released: before.released, latest });
             sender.decided(&key, &plan);
-            if state.has_version_5 && (watch.is_held() || before.is_held() || before.is_inherited) {
+            if watch.is_held() || before.is_held() || before.is_inherited {
                 self.holds.observe(state, &key, now);
             }
             self.act(state, &key, plan.action, now, sender);

@@ -94,7 +94,6 @@ fn floods_leave_other_tasks_their_incidents_and_a_reserve() {
     assert_eq!(floods(&member), ["task flood", "task second"]);
 
     limit(&mut member, 1);
-    member.apply(&Command::ForgetAlerts { bytes_max: 1 }).unwrap();
     assert_eq!(["incident", "new", "0", "300"].map(|id| listed(&member, id)), [Some(Critical); 4]);
     assert_eq!(["299", "599"].map(|id| listed(&member, id)), [None; 2]);
 

@@ -4,6 +4,7 @@ use crate::common::owner::Owner;
 use crate::common::{Member, event, handler, silence};
 use alert_types::{DropReason, HandlerSpec};
 use alerting::received::{self, RECEIVED, RECEIVED_MAX};
+use alerting::subscription::{Tree, compile_routes};
 use alerting::{Alerting, ApplyContext, Order, QueueChanges, RECOVERED_MAX, Verdict};
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
@@ -77,17 +78,6 @@ fn messages_are_cut_when_a_topic_is_full() {
 }
 
 #[test]
-fn recovered_alerts_are_evicted_first_and_then_the_oldest() {
-    let mut state = Alerting::default();
-    for (id, level) in [("old", Critical), ("new", Critical), ("recovered", Ok)] {
-        report(&mut state, id, level, |_| ());
-    }
-    let half = state.topics.bytes() as u64 / 2;
-    state.forget_alerts(half);
-    assert_eq!(state.topics.ids("t"), ["new".into()]);
-}
-
-#[test]
 fn a_receiver_that_refuses_everything_keeps_only_the_recoveries_that_it_needs() {
     let mut state = with_handlers(&["t"]);
     let paged = report(&mut state, "0", Critical, |_| ()).deliveries[0].id;
@@ -136,17 +126,22 @@ fn renewals_and_recoveries_are_accepted_at_the_limit() {
     assert_eq!(["a", "b"].map(|id| state.topics.level(RECEIVED, id)), [Critical, Ok]);
 }
 
-/// A catalog in which a command was applied before or after the upgrade, and which then gets the alert `e` of the task `a`.
-fn upgraded(version: u32, command: &Command) -> Member {
+/// A catalog with a silence or a tree, which then gets the alert `e` of the task `a`. A converted one sees no derived labels.
+fn with_definition(is_converted: bool, command: &Command) -> Member {
     let mut member = Member::default();
-    let route = Command::DefineHandler {
-        topic: "t".into(),
-        handler: HandlerSpec::new("tree", "route", Default::default()),
-    };
+    let facts = member.catalog.alerting_mut();
+    match command {
+        Command::PutSilence { silence, .. } if is_converted => facts.holds.silences.load(silence.clone(), false),
+        Command::SetRoutes { json: Some(json), .. } if is_converted => {
+            facts.install_tree(Some(Tree::new(compile_routes(json), false)));
+        }
+        _ => {}
+    }
+    member.catalog.mark_all();
 
-    let raise = |version| Command::RaiseVersion { version };
     // Applying it again, as the load directory does, changes nothing.
-    for command in [&raise(version), command, &raise(catalog::version::OLDEST), command, &route] {
+    let handler = HandlerSpec::new("tree", "route", Default::default());
+    for command in [command, command, &Command::DefineHandler { topic: "t".into(), handler }] {
         member.apply(command).unwrap();
     }
 
@@ -170,8 +165,8 @@ fn new_silences_see_the_labels_of_notifications_and_stored_ones_match_as_before(
         silence.matchers.push("host=x".into());
         let command = Command::PutSilence { silence, now: 0 };
         let is_held =
-            |version| upgraded(version, &command).catalog.alerting().explain("e", 10)[0].hold.is_some();
-        assert_eq!([3, 4].map(is_held), expected, "{matcher}");
+            |is_converted| with_definition(is_converted, &command).catalog.alerting().explain("e", 10)[0].hold.is_some();
+        assert_eq!([true, false].map(is_held), expected, "{matcher}");
     }
 }
 
@@ -182,8 +177,8 @@ fn new_routes_match_the_task_which_enters_no_notification() {
         "receivers": [{"name": "all", "webhook_configs": [{}]}, {"name": "own", "webhook_configs": [{}]}],
     });
 
-    for (version, receiver) in [(3, "all"), (4, "own")] {
-        let mut member = upgraded(version, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
+    for (is_converted, receiver) in [(true, "all"), (false, "own")] {
+        let mut member = with_definition(is_converted, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
         let mut owner = Owner::new(1);
         owner.plan(&mut member, 100);
         let group = owner.deliveries(&member).remove(0).group.unwrap();

@@ -5,7 +5,7 @@
 use crate::Name;
 use std::collections::BTreeSet;
 
-/// The only field of a marker. Needs cluster version 5.
+/// The only field of a marker.
 pub const FIELD: &str = "__ended__";
 
 /// The value of a marker that is in order with the points of its series.

@@ -108,7 +108,7 @@ pub struct Entry {
     pub first_series: u32,
     pub new_series: Vec<Series>,
     pub runs: Vec<SourceRun>,
-    /// The writes with an identity that were merged into this one. Needs cluster version 4.
+    /// The writes with an identity that were merged into this one.
     pub named: Vec<NamedWrite>,
 }
 

@@ -3,7 +3,7 @@
 use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
 use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
 use alerting::record::SelectedAlert;
-use alerting::rejoin::{Comparison, REJOIN_MAX};
+use alerting::rejoin::REJOIN_MAX;
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
 use alerting::{
@@ -57,10 +57,8 @@ impl Catalog {
             }
             Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, context(now, limits))?,
             Command::EndReceived { now, limits } => {
-                if state.has_version_5 {
-                    // After a restart, this shows how much time the other alerts had left.
-                    state.clock = *now;
-                }
+                // After a restart, this shows how much time the other alerts had left.
+                state.clock = *now;
                 state.expire_received(context(now, limits))
             }
             Command::Resolve { alerts, author, comment, now, limits } => {
@@ -92,7 +90,6 @@ impl Catalog {
             Command::RestoreEvent { topic, state: event, now } => state.import(topic, event, Some(*now)),
             Command::EndTrial { shown, now } => state.end_trial(shown, *now),
             Command::RenewReceived { deadlines } => state.deadlines.postpone(deadlines),
-            Command::ForgetAlerts { bytes_max } => state.forget_alerts(*bytes_max),
             Command::LimitAlerts { member, bytes_max } => {
                 let limits = self.alert_limits_with(*member, *bytes_max);
                 self.alerting.limit_alerts(limits);
@@ -112,12 +109,7 @@ impl Catalog {
             Command::GiveUp { id, reason, error } => {
                 return dropped(state.drop_delivery(*id, *reason, Some(error)));
             }
-            Command::MergeReports { member, fork, reports } => {
-                state.merge(*member, *fork, reports, Comparison::History, state.clock)
-            }
-            Command::MergeIsolation { member, fork, reports, now } => {
-                state.merge(*member, *fork, reports, Comparison::LastState, *now)
-            }
+            Command::MergeIsolation { member, fork, reports, now } => state.merge(*member, *fork, reports, *now),
             Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 
             Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,
@@ -133,9 +125,6 @@ impl Catalog {
             }
             Command::Unacknowledge { alerts } => state.unacknowledge(alerts),
             Command::UnacknowledgeSelected { alerts, now } => state.unacknowledge_selected(alerts, *now),
-
-            // These were proposed just before the version rose. A rejoin starts again.
-            Command::FlushGroups { .. } | Command::CloseWindow { .. } => {}
             _ => return Err(Rejection::Retired),
         }
         Ok(Outcome::Done)
@@ -250,7 +239,7 @@ impl Catalog {
         &self.alerting
     }
 
-    /// For the changes of a catalog that no other member shares, and for the crate `frozen`.
+    /// For a member's own knowledge, and for the changes of a catalog that no other member shares.
     pub fn alerting_mut(&mut self) -> &mut Alerting {
         &mut self.alerting
     }

@@ -27,11 +27,10 @@ pub struct Catalog {
     pub(crate) tables: StoredTables,
     pub(crate) load_dir: TrackedValue<LoadDir>,
     pub(crate) config_overrides: TrackedValue<ConfigOverrides>,
-    pub retired: crate::retired::Retired,
+    /// The parts so far of a [`Command::ReplaceCatalog`]. They are not stored, because neither is the catalog that awaits them.
+    pub(crate) replacement: Vec<u8>,
     /// Keys to store in addition to those that the parts report.
     pub(crate) dirty: BTreeSet<Key>,
-    /// The store may have the history in the layout of earlier versions.
-    pub(crate) has_history_rows: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -63,10 +62,16 @@ impl Catalog {
 
     /// Applies the command at an index of the log. Indexes start at 1 and grow; one that was
     /// applied before is skipped, so that a log may be replayed over stored state. A rejection
-    /// changes nothing but the index. The commands of a log that may have an earlier version go through `frozen::apply`.
+    /// changes nothing but the index.
     pub fn apply(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
-        if !self.advance(index) {
+        let previous = self.applied;
+        if index <= previous {
             return Ok(Outcome::Repeated);
+        }
+
+        self.advance(index);
+        if let Command::ReplaceCatalog { after, is_first, bytes, version } = command {
+            return self.add_replacement_part(*after == previous, *is_first, bytes, *version);
         }
 
         let outcome = self.execute(command);
@@ -74,17 +79,10 @@ impl Catalog {
         outcome
     }
 
-    /// The first half of [`Self::apply`]. Returns false if the index was applied before.
-    pub fn advance(&mut self, index: u64) -> bool {
-        if index <= self.applied {
-            return false;
-        }
-
+    pub(crate) fn advance(&mut self, index: u64) {
         self.applied = index;
         self.alerting.revision = index;
-        self.alerting.has_version_5 = self.has_version_5();
         self.dirty.insert(Key::Meta);
-        true
     }
 
     fn execute(&mut self, command: &Command) -> Result<Outcome, Rejection> {
@@ -111,7 +109,7 @@ impl Catalog {
     }
 
     /// Executes a command at the current index, except for what its changes of tasks do to alerts.
-    pub fn define(&mut self, command: &Command) -> Result<(Outcome, Vec<TaskChange>), Rejection> {
+    fn define(&mut self, command: &Command) -> Result<(Outcome, Vec<TaskChange>), Rejection> {
         let clock = self.alerting.clock;
         self.definitions.applied = self.applied;
         let outcome = self.dispatch(self.applied, command);
@@ -200,7 +198,7 @@ impl Catalog {
         }
     }
 
-    /// Whether the cluster began without tasks, in version 4 or later.
+    /// Whether the cluster began without tasks, and with a release that has a default locality tag.
     pub fn prefers_locality(&self) -> bool {
         *self.roster.prefers_locality
     }

@@ -4,11 +4,12 @@ use crate::Error;
 use lz4_flex::block;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::borrow::Cow;
 
 /// Plain postcard.
 const FORMAT: u8 = 1;
 
-/// The length of a plain record in four bytes, then that record as an LZ4 block. Needs cluster version 4.
+/// The length of a plain record in four bytes, then that record as an LZ4 block.
 const COMPRESSED: u8 = 2;
 
 /// Part of the format. The default details of an event are most of its bytes; they consist of these strings,
@@ -38,10 +39,15 @@ pub fn compress(plain: Vec<u8>) -> Vec<u8> {
     if block.len() < plain.len() { [&[COMPRESSED], &block[..]].concat() } else { plain }
 }
 
-pub fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
-    let Some((&COMPRESSED, rest)) = bytes.split_first() else { return decode_plain(what, bytes) };
+/// Undoes [`compress`].
+pub fn decompress<'a>(what: &'static str, bytes: &'a [u8]) -> Result<Cow<'a, [u8]>, Error> {
+    let Some((&COMPRESSED, rest)) = bytes.split_first() else { return Ok(Cow::Borrowed(bytes)) };
     let plain = block::decompress_size_prepended_with_dict(rest, DICTIONARY.as_bytes());
-    decode_plain(what, &plain.map_err(|error| Error::damaged(what, error))?)
+    plain.map(Cow::Owned).map_err(|error| Error::damaged(what, error))
+}
+
+pub fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
+    decode_plain(what, &decompress(what, bytes)?)
 }
 
 fn decode_plain<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {

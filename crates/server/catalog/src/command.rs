@@ -1,6 +1,6 @@
-//! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end.
+//! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end, and
+//! the variants named `Unused` keep the numbers of those after them.
 
-use crate::retired::{Heard, Merged};
 use crate::version::SUPPORTED;
 use crate::{
     Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
@@ -67,7 +67,7 @@ pub enum Command {
         topic: Name,
         state: EventState,
     },
-    /// Superseded by [`Command::DeliveredAt`] from cluster version 3 on.
+    /// [`Command::DeliveredAt`] without a member and a time.
     Delivered {
         /// Unknown ones are ignored.
         ids: Vec<DeliveryId>,
@@ -169,13 +169,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Up to cluster version 3: closes a window that is due.
-    CloseWindow {
-        topic: Name,
-        handler: Name,
-        now: Time,
-        limits: OutboxLimits,
-    },
+    Unused24,
     /// Deletes a task that has just stopped. Its topics stay for the events that are on their way to
     /// them, until [`Command::EndTask`].
     RetireTask {
@@ -297,11 +291,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// The predecessor of [`Command::Merge`], for a member that became isolated in cluster version 2.
-    Hear {
-        /// Topic, event id, and its last notification.
-        heard: Vec<(Name, Name, Heard)>,
-    },
+    Unused48,
     /// The points of a rejoining member are processed. Receivers that got another level from it are corrected.
     EndRejoin {
         member: MemberId,
@@ -365,15 +355,12 @@ pub enum Command {
         /// Sessions that began earlier have expired.
         oldest: Time,
     },
-    /// Forgets the oldest events of the largest topics, until all together take no more memory than this.
-    ForgetAlerts {
-        bytes_max: u64,
-    },
+    Unused61,
     /// Raises the cluster version. Refused if a member does not support it; a lower version changes nothing.
     RaiseVersion {
         version: u32,
     },
-    /// Enters deliveries in the notification log. Needs cluster version 3, like the commands below.
+    /// Enters deliveries in the notification log.
     DeliveredAt {
         /// Unknown ones are ignored.
         ids: Vec<DeliveryId>,
@@ -388,13 +375,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Merges what an isolated member has seen and delivered. Its points come next, and then [`Command::EndRejoin`].
-    Merge {
-        member: MemberId,
-        /// The last command that both the member and the cluster had applied before the isolation.
-        fork: u64,
-        alerts: Vec<Merged>,
-    },
+    Unused65,
     /// Reports deliveries that were no longer pending when they succeeded, because another member had made them too or they
     /// were withdrawn. They may have reached their receivers after later ones.
     DeliveredLate {
@@ -424,13 +405,7 @@ pub enum Command {
         json: Option<String>,
         now: Time,
     },
-    /// Notifies the receivers of the routed groups that are due, in cluster version 3.
-    FlushGroups {
-        /// The time intervals that contain `now`. The proposer decides, because members may have different zone data.
-        intervals: Vec<Name>,
-        now: Time,
-        limits: OutboxLimits,
-    },
+    Unused71,
     /// Merges rows into a table, which is created if necessary. Null deletes a row or a value.
     ChangeTable {
         name: Name,
@@ -449,19 +424,14 @@ pub enum Command {
         zone: Arc<alert_types::silence::Zone>,
         now: Time,
     },
-    /// Enters the results of a member's plans in the notification log. Needs cluster version 4, like the commands below.
+    /// Enters the results of a member's plans in the notification log.
     RecordPlans {
         member: MemberId,
         results: Vec<PlanResult>,
         now: Time,
         limits: OutboxLimits,
     },
-    /// Replaces [`Command::Merge`].
-    MergeReports {
-        member: MemberId,
-        fork: u64,
-        reports: Vec<Report>,
-    },
+    Unused76,
     /// Resolves alerts whose sources are gone.
     EndOrphans {
         orphans: Vec<Orphan>,
@@ -507,19 +477,20 @@ pub enum Command {
         shown: Vec<(Name, EventState)>,
         now: Time,
     },
-    /// Replaces [`Command::MergeReports`] from cluster version 5.
+    /// Merges what an isolated member has seen and delivered. Its points come next, and then [`Command::EndRejoin`].
     MergeIsolation {
         member: MemberId,
+        /// The last command that both the member and the cluster had applied before the isolation.
         fork: u64,
         reports: Vec<Report>,
         now: Time,
     },
-    /// Takes over alerts of a rejoining member, each with its topic. Needs cluster version 5.
+    /// Takes over alerts of a rejoining member, each with its topic.
     AdoptAlerts {
         fork: u64,
         alerts: Vec<(Name, alerting::Alert)>,
     },
-    /// Records where a shard's log ended when its leader began: see [`crate::terms`]. Needs cluster version 5.
+    /// Records where a shard's log ended when its leader began: see [`crate::terms`].
     BeginTerm {
         shard: u32,
         term: u64,
@@ -528,7 +499,6 @@ pub enum Command {
         clock: Time,
     },
     /// Like [`Command::PublishCountedEvents`], but ignores the events of entries that a later leader of their shard lacks.
-    /// Needs cluster version 5.
     PublishEventsOfTerms {
         order: Order,
         events: Vec<(Arc<Event>, u64)>,
@@ -538,28 +508,36 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Like [`Command::Unacknowledge`], but leaves the alerts of other tasks with these IDs. Needs cluster version 5.
+    /// Like [`Command::Unacknowledge`], but leaves the alerts of other tasks with these IDs.
     UnacknowledgeSelected {
         alerts: Vec<SelectedAlert>,
         now: Time,
     },
-    /// Sets a member's memory for alerts, and evicts the recovered alerts that exceed the smallest limit. Replaces
-    /// [`Command::ForgetAlerts`] from cluster version 5.
+    /// Sets a member's memory for alerts, and evicts the recovered alerts that exceed the smallest limit.
     LimitAlerts {
         member: MemberId,
         bytes_max: u64,
     },
-    /// Lists firing alerts for which there was no capacity. Needs cluster version 5.
+    /// Lists firing alerts for which there was no capacity.
     RelistAlerts {
         events: Vec<Event>,
         /// The last command that the proposer had applied before it read its shards.
         revision: u64,
         now: Time,
     },
-    /// Ends the search for unlisted alerts, unless one has changed after `revision`. Needs cluster version 5.
+    /// Ends the search for unlisted alerts, unless one has changed after `revision`.
     EndOverflow {
         account: alerting::capacity::Account,
         revision: u64,
+    },
+    /// One part of the converted catalog that all members adopt. Only a catalog that awaits its conversion accepts it.
+    ReplaceCatalog {
+        /// The index of the previous part. For the first part, the index of the last command that the catalog has.
+        after: u64,
+        is_first: bool,
+        bytes: Vec<u8>,
+        /// The last part has the cluster version that the catalog gets.
+        version: Option<u32>,
     },
 }
 
@@ -595,8 +573,8 @@ impl Command {
         matches!(self, Command::DeliveredAt { .. } | Command::RecordPlans { .. })
     }
 
-    /// True for the commands about members and replicas, which every cluster version applies alike.
-    pub fn is_about_membership(&self) -> bool {
+    /// True for the commands that may be proposed while the catalog is outdated.
+    pub fn is_allowed_while_outdated(&self) -> bool {
         use Command::*;
         matches!(
             self,
@@ -605,6 +583,7 @@ impl Command {
                 | RemoveMember { .. }
                 | ShardVoters { .. }
                 | RaiseVersion { .. }
+                | ReplaceCatalog { .. }
         )
     }
 
@@ -621,16 +600,12 @@ impl Command {
                     | RenewReceived { .. }
                     | EndReceived { .. }
                     | Reconcile { .. }
-                    | CloseWindow { .. }
-                    | FlushGroups { .. }
                     | Delivered { .. }
                     | DeliveredAt { .. }
                     | DeliveredLate { .. }
                     | DeliveryFailed { .. }
                     | DropDelivery { .. }
                     | GiveUp { .. }
-                    | Merge { .. }
-                    | MergeReports { .. }
                     | MergeIsolation { .. }
                     | AdoptAlerts { .. }
                     | LimitAlerts { .. }
@@ -646,7 +621,7 @@ impl Command {
     /// Fails for a command that this build must not apply.
     pub fn decode(bytes: &[u8]) -> Result<Command, Error> {
         match codec::decode("a command", bytes)? {
-            Command::RaiseVersion { version } if version > SUPPORTED => Err(Error::ClusterVersion(version)),
+            Command::RaiseVersion { version } | Command::ReplaceCatalog { version: Some(version), .. } if version > SUPPORTED => Err(Error::ClusterVersion(version)),
             command => Ok(command),
         }
     }

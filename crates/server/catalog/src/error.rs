@@ -64,6 +64,12 @@ pub enum Rejection {
     Alerting(#[from] alerting::Error),
     #[error("the cluster version has just risen: try again")]
     Retired,
+    #[error("another command has come between the parts of the converted catalog")]
+    InterruptedConversion,
+    #[error("the converted catalog cannot be read: {0}")]
+    UnreadableConversion(String),
+    #[error("the cluster has left its version {0} by a conversion that this release cannot repeat")]
+    ConvertedByEarlierRelease(u32),
     #[error(
         "there can be {} tables of {} bytes each: delete some tables or rows",
         crate::tables::TABLES_MAX,
@@ -135,7 +141,7 @@ pub enum Error {
 }
 
 impl Error {
-    pub(crate) fn damaged(what: &'static str, reason: impl ToString) -> Error {
+    pub fn damaged(what: &'static str, reason: impl ToString) -> Error {
         Error::Damaged { what, reason: reason.to_string() }
     }
 }

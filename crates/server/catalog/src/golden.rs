@@ -33,7 +33,7 @@ fn formats_are_unchanged() {
         samples.readable("compressed record", &codec::compress(codec::encode(&text)), is_read);
         samples.generated("key", Key::encode, Key::decode);
 
-        for key in golden::values::<Key>().into_iter().filter(|key| !key.is_retired()) {
+        for key in golden::values::<Key>() {
             value_type(&key)(samples, &key);
         }
 
@@ -72,10 +72,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::LoadDir => value::<crate::LoadDir>,
         Key::Silence(_) => value::<alert_types::SilenceSpec>,
         Key::ZonedSilence(_) => value::<(alert_types::SilenceSpec, alert_types::silence::Zone)>,
-        Key::Change(_) => value::<alert_types::Change>,
         Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
-        Key::Lost(_) => value::<Vec<alert_types::LostDelivery>>,
-        Key::Cause(_) => value::<alert_types::Cause>,
         Key::User(_) => value::<crate::User>,
         Key::SubscriptionKey => value::<Vec<u8>>,
         Key::ConfigOverrides => value::<crate::ConfigOverrides>,
@@ -107,7 +104,6 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
         Key::Table(_) => value::<String>,
-        _ => panic!("declare the value of {key:?}"),
     }
 }
 

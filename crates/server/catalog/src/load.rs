@@ -27,23 +27,19 @@ where
 impl Catalog {
     /// Returns what changed since the last call, for the store to write in one batch.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        let mut keys = self.take_changed();
-        keys.retain(|key| !self.retired.hides(key));
-        keys.into_iter().map(|key| (key.encode(), self.value(&key))).collect()
+        self.take_changed().into_iter().map(|key| (key.encode(), self.value(&key))).collect()
     }
 
     /// For a catalog that is not stored: otherwise its changes would pile up.
     pub fn forget_changes(&mut self) {
-        let has_history_rows = self.has_history_rows;
         self.take_changed();
-        self.has_history_rows = has_history_rows;
         self.alerting.outbox.withdrawn.clear();
     }
 
     fn take_changed(&mut self) -> Vec<Key> {
         let mut keys = alerts::take_changed(&mut self.alerting);
         keys.extend(self.take_changed_history());
-        keys.extend(std::mem::take(&mut self.dirty).into_iter().chain(self.retired.records.take_changed()));
+        keys.extend(std::mem::take(&mut self.dirty));
         keys.extend(std::mem::take(&mut self.tables.changed).into_iter().map(Key::Table));
         keys.extend(self.definitions.tasks.take_changed().map(Key::Task));
         keys.extend(self.definitions.templates.take_changed().map(Key::Template));
@@ -107,9 +103,8 @@ impl Catalog {
         keys.extend(self.roster.terms.keys().map(|shard| Key::Terms(*shard)));
         keys.extend(self.definitions.runs.keys().cloned().map(Key::Run));
         keys.extend(self.definitions.ending.keys().cloned().map(Key::Ending));
-        keys.extend(self.retired.records.keys().cloned());
         keys.extend(self.history_keys());
-        keys.extend(alerts::keys(&self.alerting).into_iter().filter(|key| !self.retired.hides(key)));
+        keys.extend(alerts::keys(&self.alerting));
         keys
     }
 
@@ -159,8 +154,8 @@ impl Catalog {
             Key::Table(name) => {
                 self.tables.all.get(name).map(|table| codec::encode(&crate::tables::json(table)))
             }
-            key if key.is_retired() => self.retired.records.get(key).cloned(),
-            key if key.is_history() => self.history_value(key),
+            Key::History(block) => self.changes_in(*block),
+            Key::Notes(block) => self.notes_in(*block),
             key => alerts::value(&self.alerting, key),
         }
     }
@@ -204,7 +199,6 @@ impl Catalog {
             }
         }
 
-        catalog.alerting.has_version_5 = catalog.has_version_5();
         catalog.alerting.index_groups();
         catalog.forget_changes();
         catalog.take_plan_inputs();
@@ -277,8 +271,8 @@ impl Catalog {
                 Arc::make_mut(&mut self.tables.all)
                     .insert(name, Arc::new(serde_json::from_str(&json).unwrap_or_default()));
             }
-            key if key.is_retired() => _ = self.retired.records.insert(key, value.to_vec()),
-            key if key.is_history() => self.load_history(&key, value)?,
+            Key::History(_) => self.load_changes(value)?,
+            Key::Notes(_) => self.load_notes(value)?,
             key => alerts::load(&mut self.alerting, key, value)?,
         }
         Ok(())

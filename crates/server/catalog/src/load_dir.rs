@@ -32,10 +32,9 @@ pub enum Definition {
     Flux(Name),
     /// The routing tree.
     Routes,
-    /// Needs cluster version 4, like the variants below.
     Table(Name),
     Silence(Name),
-    /// A Prometheus rule file. Needs cluster version 5.
+    /// A Prometheus rule file.
     Rules(Name),
 }
 

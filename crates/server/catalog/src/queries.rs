@@ -3,7 +3,6 @@
 use crate::key::Key;
 use crate::sessions::ENDED_MAX;
 use crate::tables::Tables;
-use crate::version::OLDEST;
 use crate::{
     Catalog, Cluster, ConfigOverrides, FluxRuns, FluxTask, LoadDir, Member, MemberId, Recording, Removed,
     Replay, Run, ShardPlace, Task, Template, User,
@@ -26,19 +25,19 @@ impl Catalog {
         self.roster.version()
     }
 
-    /// Whether the commands, calls and log entries that cluster version 5 adds may be used.
-    pub fn has_version_5(&self) -> bool {
-        self.version() >= 5
-    }
-
     /// Whether the commands, calls and log entries that cluster version 6 adds may be used.
     pub fn has_version_6(&self) -> bool {
         self.version() >= 6
     }
 
+    /// Whether the catalog has applied no version yet: its cluster has not formed, or this member has not received the log.
+    pub fn is_new(&self) -> bool {
+        self.roster.version.is_none()
+    }
+
     /// Whether the version must rise before this build can do more than follow the log and manage members.
     pub fn is_outdated(&self) -> bool {
-        self.version() < OLDEST
+        self.is_new() || self.awaits_conversion()
     }
 
     /// `None` before the cluster is bootstrapped.

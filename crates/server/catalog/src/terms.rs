@@ -26,7 +26,7 @@ pub(crate) type TermStarts = BTreeMap<u64, u64>;
 impl Catalog {
     /// Whether every leader records its term, and events carry theirs.
     pub fn fences_terms(&self) -> bool {
-        self.has_version_5() && !self.has_version_6()
+        !self.has_version_6()
     }
 
     /// Whether a leader whose log ends at `last_index` must propose [`crate::Command::BeginTerm`].

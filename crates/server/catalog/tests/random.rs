@@ -195,7 +195,6 @@ fn command() -> impl Strategy<Value = Command> {
         1 => (name(&TOPICS), prop::sample::select(&EVENTS), level(), 0..90i64).prop_map(|(topic, id, level, now)| {
             Command::RestoreEvent { topic, state: event(0, 0, &[], id, level).state.clone(), now }
         }),
-        1 => (0..5000u64).prop_map(|bytes_max| Command::ForgetAlerts { bytes_max }),
         2 => prop::collection::vec(id(), 0..4).prop_map(|ids| Command::Delivered { ids }),
         2 => (id(), 1..9u32, "\\PC{0,20}").prop_map(|(id, attempts, error)| {
             Command::DeliveryFailed { id, attempts, next_at: 7, error }

@@ -108,6 +108,8 @@ pub mod kind {
     pub const FLUSH_TIME: u32 = 52;
     /// Makes a request to a store of rule groups for a member that cannot reach it.
     pub const ASK_STORE: u32 = 53;
+    /// Asks from which checkpoint a member has converted its catalog.
+    pub const CONVERTED_INDEX: u32 = 54;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

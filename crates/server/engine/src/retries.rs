@@ -106,10 +106,8 @@ impl Retries {
         self.host.spawn_on(&self.runtime, async move {
             sleep(ANNOUNCE_DELAY).await;
             let digests = std::mem::take(&mut *retries.unannounced.lock());
-            if retries.host.catalog().has_version_5() {
                 let member = retries.host.replicated.me;
                 retries.membership.call_all(&AnnounceWrites { member, digests }).await;
-            }
         });
     }
 

@@ -12,9 +12,6 @@ use prometheus_rules::{GroupTask, RuleFile, RuleKey, Rules, duration};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The cluster version that has rule groups.
-const VERSION: u32 = 5;
-
 /// A running rule group.
 pub struct GroupView {
     /// The ID of its task.
@@ -62,7 +59,6 @@ impl Engine {
 
     /// Checks a file as a whole, without changing anything.
     pub async fn check_rule_file(&self, name: &str, file: &RuleFile) -> Result<(), TaskError> {
-        self.check_version()?;
         alert_types::check_new_name(name).map_err(TaskError::invalid)?;
         if name.is_empty() || name.starts_with('.') || name.contains(['/', '\\']) {
             return Err(TaskError::Invalid(format!("{name:?} cannot be the name of a rule file")));
@@ -136,16 +132,8 @@ impl Engine {
         Ok(())
     }
 
-    fn check_version(&self) -> Result<(), TaskError> {
-        if self.catalog().version() < VERSION {
-            return Err(TaskError::Start("rule groups can run once all members are upgraded".to_owned()));
-        }
-        Ok(())
-    }
-
     /// Fails if a group cannot run on this server.
     pub(crate) fn check_group(&self, group: &GroupTask) -> Result<(), TaskError> {
-        self.check_version()?;
         let store = self.stores().find(&group.store).map_err(|why| TaskError::Start(why.into()))?;
         let records = !group.shadow && group.group.rules.iter().any(|rule| !rule.is_alerting());
         if records && !store.is_writable() {

@@ -32,7 +32,7 @@ impl Call for GetTargets {
     const ENVELOPE: Envelope = Envelope::Own(kind::TARGETS);
 }
 
-/// Which of these times a sample of `up` with the value 0 had. Needs cluster version 5.
+/// Which of these times a sample of `up` with the value 0 had.
 #[derive(Serialize, Deserialize)]
 pub struct GetFailedScrapes(pub Vec<Time>);
 

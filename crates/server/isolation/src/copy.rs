@@ -7,9 +7,9 @@ use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
     read_committed,
 };
-use frozen::Levels;
+use convert::Levels;
 use limits::{Failure, permanent, transient};
-use member::catalog_store::{changes, load_catalog};
+use member::catalog_store::{changes, confirm_conversion, load_catalog};
 use member::error::Error;
 use member::host::Host;
 use member::replica::Replica;
@@ -51,7 +51,7 @@ pub type RecentSeries = Vec<(TagSet, i64)>;
 pub struct Begin {
     /// Index of the first entry after the copy, by shard.
     pub first: Vec<u64>,
-    /// This and the ID of the last committed delivery are read only if the copy has version 2: see [`upgrade`].
+    /// Only [`convert::record_isolation`] reads this and `last_delivery`. This build leaves both empty.
     levels: Levels,
     last_delivery: u64,
 }
@@ -93,7 +93,11 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let state = State::open(data_dir.state_dir())?;
     let options = store::Options { segment_bytes: host.options.log_segment_bytes, ..Default::default() };
     let (log, _) = Log::open(data_dir.log_dir(), options)?;
-    let mut catalog = load_catalog(&state)?;
+    // A catalog that awaits its conversion is only in memory.
+    let is_unsaved = host.catalog().awaits_conversion();
+    let mut catalog = if is_unsaved { host.catalog().clone() } else { load_catalog(&state)? };
+    state.write(&confirm_conversion(&mut catalog), false)?;
+
     let mut first = Vec::new();
     for shard in 0..host.options.shards {
         first.push(match host.replica(shard) {
@@ -114,7 +118,6 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let published = published_indexes(&catalog, host.options.shards);
     let member = host.replicated.me;
     let now = host.options.clock.wall();
-    frozen::upgrade_copy(&mut catalog, now);
     data_dir.format().raise(catalog.version())?;
 
     let name = catalog
@@ -192,13 +195,12 @@ fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
 }
 
 /// See [`member::options::IsolatedOptions::open_copy`].
-pub(crate) fn open(data_dir: &DataDir, state: &State, catalog: &mut Catalog) -> Result<Isolation, Error> {
-    if catalog.is_outdated() {
-        upgrade(data_dir, state, catalog)?;
-    }
+pub(crate) fn open(state: &State, catalog: &mut Catalog) -> Result<Isolation, Error> {
+    let begin = Begin::load(state).map_err(Error::cluster)?;
+    convert::record_isolation(catalog, &begin.levels, begin.last_delivery, wall());
 
     let isolation = Isolation {
-        first: Begin::load(state).map_err(Error::cluster)?.first,
+        first: begin.first,
         series: load_or_default(state, SERIES).map_err(Error::cluster)?,
         published: load_or_default(state, PUBLISHED).map_err(Error::cluster)?,
     };
@@ -266,14 +268,6 @@ fn begin_log(host: &Host, state: &State, log: &Log, shard: u32, last: u64) -> Re
     log.purge(group(shard), last)?;
     append_voter(log, group(shard), last + 1, host.replicated.me)?;
     Ok(last + 1)
-}
-
-/// Converts a copy that an earlier release has left.
-fn upgrade(data_dir: &DataDir, state: &State, catalog: &mut Catalog) -> Result<(), Error> {
-    let begin = Begin::load(state).map_err(Error::cluster)?;
-    frozen::upgrade_isolated(catalog, &begin.levels, begin.last_delivery, wall());
-    data_dir.format().raise(catalog.version())?;
-    Ok(state.write(&changes(catalog), true)?)
 }
 
 impl Begin {

@@ -38,6 +38,8 @@ struct Writer {
     logged: Vec<u64>,
     /// The data directory is known to have at least this format.
     format: u32,
+    /// The store has the records of an outdated version, which the next checkpoint replaces.
+    has_old_records: bool,
 }
 
 /// The changes of the catalog up to a position.
@@ -55,18 +57,21 @@ pub struct Positions {
     pub saved: Option<Position>,
 }
 
-/// Loads the checkpoint. A single server's later commands are applied and saved.
+/// The keys and values of a stored catalog.
+pub type Records = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// Loads the checkpoint. A single server's later commands are applied, and saved unless the catalog awaits its conversion.
 pub fn load_catalog(state: &State) -> Result<Catalog, Error> {
-    let mut catalog = frozen::load(read_all(state, Family::Control, b"")?)?;
+    let mut catalog = convert::load(&read_all(state, Family::Control, b"")?)?;
     let mut batch = Batch::new();
     for (key, command) in read_all(state, Family::Raft, COMMANDS)? {
         let index = key.last_chunk().map_or(0, |index| u64::from_be_bytes(*index));
         // A command that is rejected now was also rejected the first time.
-        let _ = frozen::apply(&mut catalog, index, &Command::decode(&command)?);
+        let _ = catalog.apply(index, &convert::decode_command(&command)?);
         batch.delete(Family::Raft, key);
     }
 
-    if !batch.is_empty() {
+    if !batch.is_empty() && !catalog.awaits_conversion() {
         batch.append(changes(&mut catalog));
         catalog.forget_changes();
         state.write(&batch, true)?;
@@ -74,7 +79,19 @@ pub fn load_catalog(state: &State) -> Result<Catalog, Error> {
     Ok(catalog)
 }
 
-fn read_all(state: &State, family: Family, prefix: &[u8]) -> store::Result<Vec<(Vec<u8>, Vec<u8>)>> {
+/// Confirms the conversion of a catalog that no other member shares, if it awaits that. The batch replaces the old records.
+pub fn confirm_conversion(catalog: &mut Catalog) -> Batch {
+    let mut batch = Batch::new();
+    if catalog.awaits_conversion() {
+        catalog.confirm_conversion();
+        batch.delete_prefix(Family::Control, b"");
+        batch.delete_prefix(Family::Raft, COMMANDS);
+        batch.append(changes(catalog));
+    }
+    batch
+}
+
+fn read_all(state: &State, family: Family, prefix: &[u8]) -> store::Result<Records> {
     let mut pairs = Vec::new();
     state.scan(family, prefix, |key, value| pairs.push((key.to_vec(), value.to_vec())))?;
     Ok(pairs)
@@ -82,24 +99,18 @@ fn read_all(state: &State, family: Family, prefix: &[u8]) -> store::Result<Vec<(
 
 /// Drains the catalog's unsaved changes into a batch.
 pub fn changes(catalog: &mut Catalog) -> Batch {
-    batch_of(catalog.take_changes(), encoding(catalog))
+    batch_of(catalog.take_changes())
 }
 
-fn batch_of(changes: Vec<catalog::Change>, encoding: fn(Vec<u8>) -> Vec<u8>) -> Batch {
+fn batch_of(changes: Vec<catalog::Change>) -> Batch {
     let mut batch = Batch::new();
     for (key, value) in changes {
         match value {
-            Some(value) => batch.put(Family::Control, key, encoding(value)),
+            Some(value) => batch.put(Family::Control, key, codec::compress(value)),
             None => batch.delete(Family::Control, key),
         }
     }
     batch
-}
-
-/// Converts an encoded record or command into its shortest form that all members can read. An outdated cluster may
-/// still return to a build that cannot decompress.
-pub(crate) fn encoding(catalog: &Catalog) -> fn(Vec<u8>) -> Vec<u8> {
-    if catalog.is_outdated() { std::convert::identity } else { codec::compress }
 }
 
 pub(crate) fn has_position(state: &State) -> store::Result<bool> {
@@ -111,11 +122,13 @@ fn command_key(index: u64) -> Vec<u8> {
 }
 
 impl CatalogStore {
-    pub fn open(state: Arc<State>, format: Format) -> Result<CatalogStore, Error> {
+    /// `catalog` is the one that was loaded from `state`.
+    pub fn open(state: Arc<State>, format: Format, catalog: &Catalog) -> Result<CatalogStore, Error> {
         let saved = state.get(Family::Raft, POSITION)?.map(|bytes| Position::decode(&bytes));
         let saved = saved.transpose().map_err(Error::cluster)?;
         let positions = Mutex::new(Positions { applied: saved.clone(), saved });
-        Ok(CatalogStore { state, format, writer: Mutex::default(), positions })
+        let writer = Mutex::new(Writer { has_old_records: catalog.awaits_conversion(), ..Writer::default() });
+        Ok(CatalogStore { state, format, writer, positions })
     }
 
     pub fn positions(&self) -> Positions {
@@ -143,21 +156,54 @@ impl CatalogStore {
         let mut writer = self.writer.lock();
         // While writes fail, further changes stay in the catalog, which has each key only once.
         self.write(&mut writer)?;
-        writer.unwritten = self.take_checkpoint(catalog, &mut writer.logged);
+        writer.unwritten = self.take_checkpoint(catalog, &mut writer);
         self.write(&mut writer)
     }
 
-    fn take_checkpoint(&self, catalog: &CatalogLock, logged: &mut Vec<u64>) -> Option<Checkpoint> {
+    /// The stored records and their position, while they are those of an outdated version. Another member converts them itself.
+    pub(crate) fn old_checkpoint(&self) -> store::Result<Option<(Records, Position)>> {
+        let writer = self.writer.lock();
+        if !writer.has_old_records {
+            return Ok(None);
+        }
+        Ok(Some((read_all(&self.state, Family::Control, b"")?, self.positions().saved.unwrap_or_default())))
+    }
+
+    /// Stores another member's [`Self::old_checkpoint`] as it is, so that the release that wrote it can still read it.
+    pub(crate) fn install_old_checkpoint(&self, records: &Records, position: &Position) -> store::Result<()> {
+        let mut batch = Batch::new();
+        batch.delete_prefix(Family::Control, b"");
+        for (key, value) in records {
+            batch.put(Family::Control, key.clone(), value.clone());
+        }
+        batch.put(Family::Raft, POSITION, position.encode());
+
+        let mut writer = self.writer.lock();
+        self.state.write(&batch, true)?;
+        writer.has_old_records = true;
+        self.positions.lock().saved = Some(position.clone());
+        Ok(())
+    }
+
+    fn take_checkpoint(&self, catalog: &CatalogLock, writer: &mut Writer) -> Option<Checkpoint> {
         let mut catalog = catalog.write();
-        let changes = catalog.take_changes();
-        let encoding = encoding(&catalog);
+        if catalog.awaits_conversion() {
+            // The old checkpoint and its log stay untouched until the members agree on the converted catalog.
+            return None;
+        }
+
+        let changed = catalog.take_changes();
         let Positions { applied, saved } = self.positions();
         let index = catalog.applied();
         let version = catalog.version();
         drop(catalog);
 
-        let mut changes = batch_of(changes, encoding);
-        for command in logged.extract_if(.., |command| *command <= index) {
+        let mut changes = Batch::new();
+        if writer.has_old_records {
+            changes.delete_prefix(Family::Control, b"");
+        }
+        changes.append(batch_of(changed));
+        for command in writer.logged.extract_if(.., |command| *command <= index) {
             changes.delete(Family::Raft, command_key(command));
         }
 
@@ -180,6 +226,7 @@ impl CatalogStore {
         self.state.write(&checkpoint.changes, true)?;
         self.positions.lock().saved = checkpoint.position.clone();
         writer.unwritten = None;
+        writer.has_old_records = false;
         Ok(())
     }
 }
@@ -194,12 +241,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = store::DataDir::open(dir.path()).unwrap();
         let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
-        let store = CatalogStore::open(state.clone(), data_dir.format()).unwrap();
+        let store = CatalogStore::open(state.clone(), data_dir.format(), &Catalog::new()).unwrap();
         let catalog = CatalogLock::new(Catalog::new());
         state.simulated().is_full.store(true, Relaxed);
 
         for index in 1..=100 {
-            frozen::apply(&mut catalog.write(), index, &Command::DeleteTask { id: "t".into() }).unwrap();
+            catalog.write().apply(index, &Command::DeleteTask { id: "t".into() }).unwrap();
             store.save(&catalog).unwrap_err();
         }
 

@@ -20,6 +20,7 @@ mod checkpoint_tests;
 mod clear_text;
 pub(crate) mod clocks;
 mod compaction;
+pub(crate) mod conversion;
 pub(crate) mod deliveries;
 mod duties;
 mod frames;
@@ -245,6 +246,7 @@ impl Member {
     async fn listen(self: &Arc<Self>) -> Result<(), Error> {
         gather::serve(self);
         clocks::serve(self);
+        conversion::serve(self);
         recovery::serve(self);
         deliveries::serve(self);
         store_relays::serve(self);

@@ -61,6 +61,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::store_relays::AskStore>(samples, "AskStore");
     call::<crate::clustered::gather::GetQuorumTime>(samples, "GetQuorumTime");
     call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
+    call::<crate::clustered::conversion::GetConvertedIndex>(samples, "GetConvertedIndex");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<crate::clustered::clocks::GetTime>(samples, "GetTime");

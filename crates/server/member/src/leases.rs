@@ -40,8 +40,8 @@ impl Leases {
     /// The term of a stored alert is the time that it had left when the catalog was saved.
     pub(crate) fn new(catalog: &Catalog) -> Leases {
         let leases = Leases::default();
-        // In earlier versions, renewals do not advance the catalog's clock.
-        if catalog.has_version_5() {
+        // The clock of a converted catalog does not include the renewals.
+        if !catalog.awaits_conversion() {
             let alerting = catalog.alerting();
             for (deadline, id) in alerting.deadlines.due(Time::MAX) {
                 leases.set_term(id, deadline.saturating_sub(alerting.clock));

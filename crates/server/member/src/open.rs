@@ -1,8 +1,9 @@
 //! Opens a member: its store, the shards that the last process left, and its connections to other members.
 
 use crate::calls::Calls;
-use crate::catalog_store::{CatalogStore, SAVE_INTERVAL, load_catalog};
-use crate::clustered::{Member, member_id};
+use crate::catalog_store::{CatalogStore, SAVE_INTERVAL, confirm_conversion, load_catalog};
+use crate::clustered::{Member, is_clustered, member_id};
+use crate::leases::Leases;
 use crate::configuration::Configuration;
 use crate::error::Error;
 use crate::host::{Host, queries, runs};
@@ -89,9 +90,17 @@ pub fn open(
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
 
-    let open_copy = |isolated: IsolatedOptions| (isolated.open_copy)(data_dir, &state, &mut catalog);
+    let open_copy = |isolated: IsolatedOptions| (isolated.open_copy)(&state, &mut catalog);
     let isolation = options.isolated.map(open_copy).transpose()?.map(Arc::new);
     let is_isolated = isolation.is_some();
+
+    let leases = Leases::new(&catalog);
+    if catalog.awaits_conversion() && !is_clustered(&log, &state)? {
+        let converted = confirm_conversion(&mut catalog);
+        data_dir.format().raise(catalog.version())?;
+        state.write(&converted, true)?;
+    }
+    let catalog_store = CatalogStore::open(state.clone(), data_dir.format(), &catalog)?;
 
     // Set up the catalog and the deliveries.
     let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
@@ -104,7 +113,8 @@ pub fn open(
     let replicated = Arc::new(ReplicatedState::new(
         me,
         catalog,
-        CatalogStore::open(state.clone(), data_dir.format())?,
+        leases,
+        catalog_store,
         deliverer.clone(),
         options.clock.clone(),
     ));

@@ -130,7 +130,7 @@ pub struct IsolatedOptions {
     /// The data is from before a restart.
     pub is_resumed: bool,
     /// Prepares the copied catalog, and reads what the tasks must know about the start of the isolation.
-    pub open_copy: fn(&DataDir, &store::State, &mut catalog::Catalog) -> Result<Isolation, Error>,
+    pub open_copy: fn(&store::State, &mut catalog::Catalog) -> Result<Isolation, Error>,
 }
 
 /// Lower bound of the default per-shard task memory, because machines with many cores and little memory have many shards.

@@ -12,7 +12,7 @@ use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
 use alerting::view::{PartialView, Writers};
 use catalog::received::RECEIVED;
-use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome};
+use catalog::{Catalog, Command, DroppedDelivery, Duty, OutboxLimits, Outcome, Rejection};
 use cluster::MemberId;
 use handler::Deliverer;
 use limits::Failure;
@@ -80,6 +80,8 @@ struct FollowUps {
     owners: bool,
     /// Set if Flux tasks or their runs have changed.
     flux: bool,
+    /// Set if this member cannot reach the catalog that the others have.
+    unreadable: Option<String>,
 }
 
 pub(crate) fn is_alert_traffic(commands: &[(u64, Command)]) -> bool {
@@ -90,6 +92,7 @@ impl ReplicatedState {
     pub fn new(
         me: MemberId,
         catalog: Catalog,
+        leases: Leases,
         store: CatalogStore,
         deliverer: Deliverer,
         clock: Arc<Clock>,
@@ -101,7 +104,7 @@ impl ReplicatedState {
             defined: watch::Sender::new(catalog.applied()),
             members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
-            leases: Leases::new(&catalog),
+            leases,
             in_flight: InFlightElsewhere::new(me),
             uncertain_deliveries: Mutex::default(),
             catalog: CatalogLock::new(catalog),
@@ -127,7 +130,7 @@ impl ReplicatedState {
         upto: u64,
         commands: &[(u64, Command)],
         saves_later: bool,
-        locked: impl FnOnce(&mut Catalog),
+        locked: impl FnOnce(),
     ) -> Vec<Result<AppliedCommand, Failure>> {
         let mut follow_ups = FollowUps::default();
         let mut responses = Vec::with_capacity(commands.len());
@@ -138,19 +141,15 @@ impl ReplicatedState {
         let resets = catalog.resets().clone();
         let version = catalog.version();
 
-        // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
-        for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
-            responses.push(
-                result
-                    .map(|()| AppliedCommand { index: *index, ..AppliedCommand::default() })
-                    .map_err(Failure::permanent),
-            );
-        }
-
-        for (index, command) in &commands[responses.len()..] {
+        for (index, command) in commands {
+            convert::prepare(&mut catalog, command);
             self.in_flight.follow(&catalog, *index, command, self.notifier.clock.wall());
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
             self.leases.follow(&catalog, command);
+        }
+
+        if let Some(why) = follow_ups.unreadable.take() {
+            self.unreadable.get_or_init(|| why);
         }
 
         let is_traffic = is_alert_traffic(commands);
@@ -161,7 +160,7 @@ impl ReplicatedState {
         // Under the lock: a notification that is planned after the trial's end must not be withheld.
         self.deliverer.gate().set_closed(catalog.trial().is_running());
         self.notifier.collect(&mut catalog);
-        locked(&mut catalog);
+        locked();
         self.note_runs(&catalog);
 
         if catalog.alerting().topics.changed_alerts.len() >= UNSAVED_ALERTS_MAX {
@@ -189,9 +188,15 @@ impl ReplicatedState {
         entries: Vec<(Vec<u8>, Vec<u8>)>,
         position: cluster::raft::Position,
     ) -> Result<(), catalog::Error> {
+        let loaded = convert::load(&entries)?;
+        if loaded.awaits_conversion() {
+            self.retry(|| self.store.install_old_checkpoint(&entries, &position));
+        }
+        drop(entries);
+
         let mut catalog = self.catalog.write();
         let before: Vec<Delivery> = catalog.deliveries().collect();
-        catalog.replace(frozen::load(entries)?);
+        catalog.replace(loaded);
         self.deliverer.gate().set_closed(catalog.trial().is_running());
 
         let pending: BTreeSet<(Name, DeliveryId)> =
@@ -337,7 +342,7 @@ impl ReplicatedState {
             .cancel(others.iter().map(|delivery| (&delivery.topic, &delivery.handler.id, delivery.id)));
 
         for delivery in mine {
-            self.deliverer.submit(frozen::with_group(delivery));
+            self.deliverer.submit(convert::with_group(delivery));
         }
     }
 
@@ -485,7 +490,7 @@ impl ReplicatedState {
         drop(catalog);
 
         for delivery in deliveries {
-            self.deliverer.submit(frozen::with_group(delivery));
+            self.deliverer.submit(convert::with_group(delivery));
         }
     }
 }
@@ -524,7 +529,15 @@ impl FollowUps {
         }
 
         self.changed_handlers.note(command);
-        let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
+        let outcome = catalog.apply(index, command);
+        if let Err(rejection @ Rejection::ConvertedByEarlierRelease(_)) = &outcome {
+            self.unreadable = Some(format!(
+                "{rejection}. Start this member with the previous release, wait until it is ready, and then upgrade it. See \
+                 docs/manual/operate/upgrade.md"
+            ));
+        }
+
+        let outcome = outcome.map_err(Failure::permanent)?;
         let mut applied = AppliedCommand { index, ..AppliedCommand::default() };
         match &outcome {
             Outcome::Published(published) => {

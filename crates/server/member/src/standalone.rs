@@ -242,14 +242,9 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
             (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
 
-        // The planner acts on a change as soon as it is applied, so it must be durable before. Nothing is planned while
-        // the catalog is outdated, and the build that wrote it would overlook logged commands.
-        let is_logged = !replicated.catalog.read().is_outdated();
-        if is_logged {
-            replicated.retry(|| replicated.store.log(&commands));
-        }
-
-        let responses = replicated.apply(last, &commands, is_logged && is_alert_traffic(&commands), |_| ());
+        // The planner acts on a change as soon as it is applied, so it must be durable before.
+        replicated.retry(|| replicated.store.log(&commands));
+        let responses = replicated.apply(last, &commands, is_alert_traffic(&commands), || ());
         for (reply, response) in replies.into_iter().zip(responses) {
             let _ = reply.send(response);
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // The format of a data directory follows the cluster version.
-const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::BASE == store::format::INITIAL);
+const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::OLDEST == store::format::INITIAL);
 
 pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
     let current = host.catalog().version();
@@ -22,7 +22,9 @@ pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
 pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let next = || {
         let seen = current(&host, &*membership);
-        (seen.attainable() > seen.current && membership.no_quorum().is_none()).then(|| seen.attainable())
+        // A conversion raises the version itself.
+        let can_rise = seen.attainable() > seen.current && !host.catalog().awaits_conversion();
+        (can_rise && membership.no_quorum().is_none()).then(|| seen.attainable())
     };
 
     while host.catalog().version() < SUPPORTED {

@@ -80,7 +80,7 @@ impl DataDir {
         match format.read()? {
             None => format.raise(format::INITIAL)?,
             // An interrupted migration has not committed its staged data, so that must not be swapped in.
-            Some(..format::INITIAL) => {}
+            Some(format::OLDEST) => {}
             Some(_) => replace(path)?,
         }
 

@@ -51,13 +51,13 @@ pub struct Definition {
     /// The user-defined functions that the script may use, as their agents reported them where it was started. Other
     /// members may run the task while their own agents are unavailable.
     pub functions: Functions,
-    /// The tag that its placement prefers. It follows the other fields as plain text, and needs cluster version 3.
+    /// The tag that its placement prefers. It follows the other fields as plain text.
     #[serde(skip)]
     pub locality: Option<Name>,
-    /// Set if alert IDs make the placement narrower than the groups do. It follows `locality`, and needs cluster version 4.
+    /// Set if alert IDs make the placement narrower than the groups do. It follows `locality`.
     #[serde(skip)]
     pub placement: Option<Placement>,
-    /// Its deadmen watch the groups of a run that has just stopped. Needs cluster version 5.
+    /// Its deadmen watch the groups of a run that has just stopped.
     #[serde(skip)]
     pub keeps_watched: bool,
 }

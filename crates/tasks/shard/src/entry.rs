@@ -42,7 +42,7 @@ pub const POINTS_BYTES_MAX: usize = PROPOSAL_BYTES_MAX - (1 << 20);
 pub const HEADER: usize = 32;
 
 /// Follows the [`Header`] of an entry that has the writes of further senders: then come their count and their identities. No
-/// encoded [`model::Entry`] begins with this byte. Needs cluster version 5.
+/// encoded [`model::Entry`] begins with this byte.
 const MERGED: u8 = 0xff;
 
 /// Bytes of an encoded [`WriteId`].
@@ -175,11 +175,11 @@ pub enum TaskEntry {
     },
     /// Its nodes flush their buffers, and its state is dropped.
     Stop { task: String },
-    /// Replaces the resets of all alert nodes, by task. Needs cluster version 3.
+    /// Replaces the resets of all alert nodes, by task.
     Resets(BTreeMap<String, RestoredLevels>),
-    /// The shard has not observed its points for this many nanoseconds. Needs cluster version 4.
+    /// The shard has not observed its points for this many nanoseconds.
     Resume { gap: i64 },
-    /// Drops the state of groups. Needs cluster version 4.
+    /// Drops the state of groups.
     Forget(GroupSelector),
     /// Needs cluster version 5, in which it replaces `Resume`.
     Time(TimeEntry),

@@ -13,7 +13,7 @@ const SENDERS_MAX: usize = 8192;
 /// The sender of the points that the tasks of a shard write back is this plus the shard. No member has such a number.
 const LOOPBACK: u64 = 0x4c4f_4f50_0000_0000;
 
-/// The sender of an entry that frees all series of the shard. Needs cluster version 3.
+/// The sender of an entry that frees all series of the shard.
 pub const FREE_SERIES: u64 = 0x4652_4545_0000_0000;
 
 /// A named write has its name as the sender, and this number.

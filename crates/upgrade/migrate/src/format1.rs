@@ -14,8 +14,6 @@ mod log;
 mod nodes;
 mod runs;
 
-pub use control::{COMMAND, restrict};
-
 use crate::Cause;
 use cluster::MemberId;
 use pipeline::Server;

@@ -1,10 +1,9 @@
-//! Converts data directories of earlier formats. All knowledge of how earlier releases encoded their data is here
-//! (`docs/internals/formats.md`).
+//! Migrates a data directory from format 1 to format 2, whose catalog the crate `convert` reads (`docs/internals/formats.md`).
 //!
 //! A migration writes a converted copy beside the original and commits by raising the directory's format. If the process
 //! dies before that, the next start begins again from the original.
 
-pub mod format1;
+mod format1;
 mod progress;
 mod transcode;
 

@@ -28,7 +28,7 @@ impl Facts {
     /// Whether a node has claimed an alert that [`Self::inherit`] has not given to it.
     pub(super) fn is_refused_claim(&self, event: &Event) -> bool {
         // Other restoring events have no time.
-        self.has_version_5 && event.state.time != 0 && !self.has_own_alert(event)
+        event.state.time != 0 && !self.has_own_alert(event)
     }
 
     /// The node would otherwise never report the level that it has continued from.
@@ -40,7 +40,7 @@ impl Facts {
 
     /// Skips the recovery of a node that has not got its reset yet, if it would close the incident of another task.
     pub(super) fn skip_foreign_recovery(&mut self, event: &Event) -> bool {
-        if !self.has_version_5 || event.state.level != Level::Ok || self.resets.all().is_empty() {
+        if event.state.level != Level::Ok || self.resets.all().is_empty() {
             return false;
         }
 

@@ -134,7 +134,7 @@ impl Facts {
         let fed = self.downstream(topic);
         let is_copy = |alert: &Alert| alert.origin == Origin::Escalated && alert.source == orphan.source;
 
-        if self.has_version_5 && heir.ack.is_none() {
+        if heir.ack.is_none() {
             for name in &fed {
                 self.edit_alerts(name, id, |alerts| {
                     for copy in alerts.iter_mut().filter(|alert| is_copy(alert)) {

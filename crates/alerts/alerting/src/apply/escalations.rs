@@ -64,7 +64,6 @@ impl Facts {
         let task = &step.event.task;
         let level = step.event.state.level;
 
-        if self.has_version_5 {
             let level_in = |topic| self.topics.alert(topic, step.id, task).map(Alert::level);
             let before = self.topics.alert(step.topic, step.id, task);
             let keeps_acknowledgement =
@@ -82,15 +81,12 @@ impl Facts {
                 });
                 self.unacknowledge_selected(&Vec::from_iter(copies), self.clock);
             }
-        } else if self.topics.level(&escalate.topic, step.id) == level && step.before != level {
-            self.unacknowledge(&Vec::from_iter(topics.map(|topic| (topic, step.id.clone()))));
-        }
     }
 
     /// Whether an event's alert has a firing copy. The copy of another task's alert ends only with that alert.
     pub(super) fn is_escalated(&self, escalate: &Escalate, step: &Step<'_>) -> bool {
         let is_of_other = |copy: &Alert| {
-            self.has_version_5 && copy.source.task != step.event.task && self.has_firing_original(copy)
+            copy.source.task != step.event.task && self.has_firing_original(copy)
         };
         self.topics
             .with_id(&escalate.topic, step.id)

@@ -253,9 +253,7 @@ impl Facts {
         alert.withheld = step.hold.clone().map(Box::new);
 
         // Only now, so that handlers get each change of level.
-        if self.has_version_5 {
             self.follow_acknowledgement(&topic, &mut alert);
-        }
 
         if allocation.is_refused {
             self.leave_unlisted(&step, &alert);
@@ -338,7 +336,7 @@ impl Facts {
         // A task that starts continues from the level in its topic, whoever left it there.
         let is_adopted = |old: &Alert| {
             // While both tasks have the alert, each has its own escalated copy.
-            if self.has_version_5 && alert.origin == Origin::Escalated && self.has_firing_original(old) {
+            if alert.origin == Origin::Escalated && self.has_firing_original(old) {
                 return false;
             }
             old.source.task.is_empty()
@@ -349,13 +347,11 @@ impl Facts {
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
-            if self.has_version_5 {
                 alert.remember_recovery(before);
-            }
 
             // While the server's clock is behind the sender's, a manual recovery has the time of the alert itself.
             let follows_own_end =
-                self.has_version_5 && before.origin == Origin::Ended && event.state.time == before.state.time;
+                before.origin == Origin::Ended && event.state.time == before.state.time;
             let repeats_time = event.identity.shard == NO_SHARD
                 && event.via.is_empty()
                 && (event.state.time < before.state.time || follows_own_end);
@@ -473,7 +469,7 @@ impl Facts {
 
         // Another task has resolved the ID while this one was stopped, and the node may never repeat its level.
         let was_resolved = self.topics.latest(topic, id).is_some_and(|known| !known.is_firing());
-        if self.has_version_5 && was_resolved {
+        if was_resolved {
             self.adopt(topic, alert);
         } else {
             self.topics.set_open(topic, true);

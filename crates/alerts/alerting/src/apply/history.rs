@@ -27,26 +27,8 @@ impl Facts {
         topics: &[TopicDecision],
     ) {
         let state = &event.state;
-        // Another task's alert with this ID may have given the topic the level already. Version 4 detects only some cases.
-        let own_change = |topic: &Name| {
-            let alert = self.topics.alert(topic, &state.id, &event.task)?;
-            let has_begun = (alert.phase.since, alert.phase.event_time) == (self.clock, state.time);
-            (has_begun && event.previous_level == alert.previous_level()).then_some(event.previous_level)
-        };
-
-        let before = |topic: &TopicDecision| {
-            if self.has_version_5 {
-                topic.own_level_before
-            } else if topic.level_before == state.level
-                && let Some(level) = own_change(&topic.topic)
-                && self.topics.with_id(&topic.topic, &state.id).len() > 1
-            {
-                level
-            } else {
-                topic.level_before
-            }
-        };
-        let changed = || topics.iter().filter(|topic| before(topic) != state.level);
+        // Another task's alert with this ID may have given the topic the level already.
+        let changed = || topics.iter().filter(|topic| topic.own_level_before != state.level);
 
         let Some(first) = changed().next() else {
             for decision in topics {
@@ -66,7 +48,7 @@ impl Facts {
             task: event.task.clone(),
             tags: event.tags.clone(),
             level: state.level,
-            previous_level: before(first),
+            previous_level: first.own_level_before,
             time: state.time,
             duration: state.duration,
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),
@@ -79,9 +61,7 @@ impl Facts {
         let handlers = topics.iter().flat_map(|topic| notified(topic).map(|id| (topic.topic.clone(), id)));
         let number = self.history.iter().next().map_or(0, |(number, _)| number);
         self.history.put_cause(number, Cause::of(event, handlers.collect()));
-        if self.has_version_5 {
             self.begin_notes(number, alert, topics);
-        }
     }
 
     /// Notes that a handler got a level some time after it changed.

@@ -66,9 +66,7 @@ impl Facts {
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }
 
-        if self.has_version_5 {
             self.clock = context.now;
-        }
         Ok(published)
     }
 
@@ -93,7 +91,7 @@ impl Facts {
         let Some(known) = self.topics.latest(RECEIVED, &reported.id) else { return false };
 
         // A record from the future has the time of a wrong clock, and makes no report outdated.
-        if self.has_version_5 && known.state.time > now.saturating_add(SENDER_LAG) {
+        if known.state.time > now.saturating_add(SENDER_LAG) {
             return false;
         }
 

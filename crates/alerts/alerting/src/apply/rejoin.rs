@@ -5,7 +5,7 @@ use super::{ApplyContext, QueueChanges};
 use crate::log::{GroupKey, KnownLevel, LastDelivery, ListedAlert, LogEntry, digest};
 use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
-use crate::rejoin::{BUILT_IN, Comparison, Report};
+use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
 use crate::{Alert, AlertKey, Facts, Hold};
 use alert_types::notes::Fact;
@@ -111,7 +111,7 @@ impl Facts {
     }
 
     /// `fork` is the last command that both the member and the cluster had applied before the isolation.
-    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report], comparison: Comparison, now: Time) {
+    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report], now: Time) {
         self.rejoins.set_deadline(member, None);
         // A member that has missed the end of the trial has sent nothing.
         let has_sent = !self.trial.has_withheld(fork);
@@ -130,13 +130,13 @@ impl Facts {
 
                     for (key, entry) in entries {
                         if let Some(sent) = sent(entry) {
-                            self.merge_handler(key, alert, entry, sent, fork, comparison);
+                            self.merge_handler(key, alert, entry, sent, fork);
                         }
                     }
                 }
                 Report::Group(key, entry) => {
                     if let Some(sent) = sent(entry) {
-                        self.merge_group(key, entry, sent, fork, comparison);
+                        self.merge_group(key, entry, sent, fork);
                     }
                 }
             }
@@ -239,11 +239,8 @@ impl Facts {
 
     /// The cluster's last delivery, if the member's copy lacks it. A correction must not use its key again, even if the member
     /// has sent it itself.
-    fn sent_since_fork(&self, key: &GroupKey, fork: u64, comparison: Comparison) -> Option<LastDelivery> {
-        match comparison {
-            Comparison::LastState => self.log.get(key).sent.filter(|sent| sent.index > fork),
-            Comparison::History => None,
-        }
+    fn sent_since_fork(&self, key: &GroupKey, fork: u64) -> Option<LastDelivery> {
+        self.log.get(key).sent.filter(|sent| sent.index > fork)
     }
 
     fn merged(&self, theirs: LastDelivery, ours: Option<LastDelivery>) -> LastDelivery {
@@ -260,16 +257,12 @@ impl Facts {
         reported: &LogEntry,
         theirs: LastDelivery,
         fork: u64,
-        comparison: Comparison,
     ) {
         let Some(subscription) = self.subscription(key.receiver) else { return };
         let concurrent = self.concurrent(key, &theirs, fork);
 
-        let sides_differ = concurrent.is_some_and(|ours| match comparison {
-            // A receiver that deduplicates drops the second copy of an event, even if another level has arrived in between.
-            Comparison::LastState => ours.level != theirs.level || ours.time == theirs.time,
-            Comparison::History => (ours.level, ours.history) != (theirs.level, theirs.history),
-        });
+        // A receiver that deduplicates drops the second copy of an event, even if another level has arrived in between.
+        let sides_differ = concurrent.is_some_and(|ours| ours.level != theirs.level || ours.time == theirs.time);
 
         // If events went back in time, a key may have been used twice. Each side has grouped only the alerts that it saw.
         let is_uncertain = sides_differ
@@ -287,7 +280,7 @@ impl Facts {
         // The cluster's last event may be in flight or unrecorded, and so may have arrived before that of the member.
         let may_be_overtaken = |last: &Delivery| {
             let differs = last.event.state.level != theirs.level;
-            comparison == Comparison::LastState && differs && !alert_types::waits(&last.handler.kind)
+            differs && !alert_types::waits(&last.handler.kind)
         };
 
         let has = if queued[superseded..].last().map_or(is_uncertain, may_be_overtaken) {
@@ -302,7 +295,7 @@ impl Facts {
             self.note_missed(key, &delivery.event, has);
         }
 
-        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork, comparison)));
+        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.has = has;
@@ -316,7 +309,6 @@ impl Facts {
         reported: &LogEntry,
         theirs: LastDelivery,
         fork: u64,
-        comparison: Comparison,
     ) {
         let Some(mut listing) =
             reported.listing.clone().filter(|_| self.subscription(key.receiver).is_some())
@@ -327,11 +319,7 @@ impl Facts {
         let concurrent = self.concurrent(key, &theirs, fork);
         let mut ours = self.log.get(key).listed().to_vec();
         listing.incident.merge(self.log.get(key).incident());
-        let sides_differ = concurrent.is_some_and(|sent| match comparison {
-            Comparison::LastState => shown(&ours) != shown(&listing.alerts),
-            Comparison::History => (sent.level, sent.history) != (theirs.level, theirs.history),
-        });
-
+        let sides_differ = concurrent.is_some() && shown(&ours) != shown(&listing.alerts);
         if sides_differ {
             listing.include(ours);
             listing.doubt();
@@ -346,7 +334,7 @@ impl Facts {
             listing.include(ours);
         }
 
-        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork, comparison)));
+        let sent = self.merged(theirs, concurrent.or(self.sent_since_fork(key, fork)));
         self.log.edit(key, |entry| {
             entry.sent = Some(sent);
             entry.listing = Some(listing);
@@ -414,7 +402,7 @@ impl Facts {
 
         self.rejoins.unconfirmed.retain(|_, _| false);
         let merged_groups = self.log.entries().iter().filter(|(_, entry)| {
-            let is_merged = self.has_version_5 && entry.sent.is_some_and(|sent| sent.isolated);
+            let is_merged = entry.sent.is_some_and(|sent| sent.isolated);
             entry.listing.is_some() && (is_merged || entry.listed().is_empty())
         });
 

@@ -172,7 +172,7 @@ impl Facts {
     /// Whether a merge since the plan has brought the member's own log, which includes its result of the time `at`.
     fn is_merged_already(&self, key: &GroupKey, content: &Content, member: u64, at: Time) -> bool {
         let includes = |sent: LastDelivery| sent.isolated && sent.member == member && sent.at >= at;
-        self.has_version_5 && self.is_stale(key, content) && self.log.get(key).sent.is_some_and(includes)
+        self.is_stale(key, content) && self.log.get(key).sent.is_some_and(includes)
     }
 
     /// Whether another delivery was recorded after the plan. Either may have arrived last.
@@ -201,8 +201,7 @@ impl Facts {
         };
 
         // A report that a partition has delayed must not set back the timers of flushes and reminders.
-        if self.has_version_5
-            && self.is_stale(key, content)
+        if self.is_stale(key, content)
             && let Some(later) = last.filter(|last| last.at > at)
         {
             sent.at = later.at;

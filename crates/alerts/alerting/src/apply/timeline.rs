@@ -83,7 +83,7 @@ impl Facts {
         facts
     }
 
-    /// Whether the history is that of cluster version 4, and the tallies have not begun.
+    /// Whether the history has been converted, so that it lacks notes, and the tallies have not begun.
     pub fn has_uncounted_history(&self) -> bool {
         let latest = self.history.iter().next();
         self.tallies.is_empty() && latest.is_some_and(|(number, _)| self.history.notes(number).is_none())
@@ -94,9 +94,9 @@ impl Facts {
         !has_ended || self.tallies.rules().contains_key(labels.rule())
     }
 
-    /// Counts the history that was recorded before cluster version 5. It must precede anything else that is counted.
+    /// Counts a converted history. This must precede anything else that is counted.
     pub(super) fn begin_tallies(&mut self) {
-        if self.has_version_5 && self.has_uncounted_history() {
+        if self.has_uncounted_history() {
             self.tallies = Tallies::of_history(&self.history, self.clock);
         }
     }
@@ -134,9 +134,6 @@ impl Facts {
 
     /// Notes and counts the delivery of a queued event.
     pub(super) fn note_delivered_event(&mut self, delivery: &Delivery, at: Time) {
-        if !self.has_version_5 {
-            return;
-        }
         if alert_types::waits(&delivery.handler.kind) {
             return self.note_event(delivery, at, Fact::Summarized);
         }
@@ -150,7 +147,7 @@ impl Facts {
 
     /// Notes and counts the delivery of a planned notification.
     pub(super) fn note_delivered_plan(&mut self, key: &GroupKey, content: &Content, at: Time) {
-        let Some(to) = self.recipient(key).filter(|_| self.has_version_5) else { return };
+        let Some(to) = self.recipient(key) else { return };
         self.begin_tallies();
 
         if content.listing.is_some() {

@@ -30,7 +30,7 @@ impl Facts {
         alert.withheld = hold.filter(|hold| matches!(hold, Hold::Silenced(_))).map(Box::new);
 
         // The topic's tasks may be running already, as from the load directory.
-        if self.has_version_5 && self.trial.is_running() && alert.is_firing() {
+        if self.trial.is_running() && alert.is_firing() {
             self.replace_alert(topic, alert);
         } else {
             self.put_alert(topic, alert);
@@ -78,53 +78,6 @@ impl Facts {
             for id in oldest {
                 self.forget(&name, &id);
             }
-        }
-    }
-
-    /// The limit of cluster version 4: evicts the oldest alerts of the largest topics, recovered ones first.
-    pub fn forget_alerts(&mut self, bytes_max: u64) {
-        // It was proposed just before the version rose.
-        if self.has_version_5 {
-            return;
-        }
-
-        let mut evicted = BTreeSet::new();
-        while self.topics.bytes() as u64 > bytes_max {
-            let Some((name, topic)) = self.topics.iter().max_by_key(|(_, topic)| topic.bytes()) else {
-                break;
-            };
-            let age = |id: &Name| {
-                (topic.with_id(id).iter().any(Alert::is_firing), topic.event(id).map(|state| state.time))
-            };
-            let mut oldest: Vec<_> = topic.ids().map(|id| (age(id), id.clone())).collect();
-            oldest.sort_unstable();
-            oldest.truncate(oldest.len().div_ceil(10));
-
-            let name = name.clone();
-            for ((is_firing, _), id) in oldest {
-                self.forget(&name, &id);
-                if is_firing {
-                    evicted.insert((name.clone(), id));
-                }
-            }
-        }
-
-        if !evicted.is_empty() {
-            self.unlist(&evicted);
-        }
-    }
-
-    /// Removes evicted alerts from the logs of routed groups, which would take a missing alert for a recovered one.
-    fn unlist(&mut self, evicted: &BTreeSet<EventKey>) {
-        let groups =
-            self.log.entries().iter().filter(|(_, entry)| matches!(entry.kind(), EntryKind::Group(_)));
-        for key in groups.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
-            self.log.edit(&key, |entry| {
-                if let Some(listing) = &mut entry.listing {
-                    listing.alerts.retain(|(_, listed)| !evicted.contains(&listed.key.event_key()));
-                }
-            });
-            self.tidy(&key);
         }
     }
 

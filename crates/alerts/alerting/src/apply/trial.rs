@@ -43,7 +43,6 @@ impl Facts {
 
         let of_prometheus = shown.iter().filter(|(topic, _)| **topic == *prometheus_rules::TOPIC);
         let firing_since: BTreeMap<&str, Time> = of_prometheus
-            .filter(|_| self.has_version_5)
             .map(|(_, state)| (state.id.as_str(), state.time))
             .collect();
 

@@ -25,7 +25,6 @@ pub enum Account {
     Topic(Name),
 }
 
-/// Empty before cluster version 5.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
     /// The bytes that each member has for alerts.
@@ -96,7 +95,7 @@ impl Facts {
 
     /// Whether a new received alert may exceed [`crate::received::RECEIVED_MAX`], because its rule has only a few.
     pub fn is_of_small_rule(&self, report: &Event) -> bool {
-        self.has_version_5 && self.is_rule_within(&Source::of(report), SHARE_BYTES_MIN)
+        self.is_rule_within(&Source::of(report), SHARE_BYTES_MIN)
     }
 
     fn is_rule_within(&self, source: &Source, share: u64) -> bool {

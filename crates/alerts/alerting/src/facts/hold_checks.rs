@@ -38,8 +38,7 @@ impl Facts {
         let hold = alert.withheld.as_deref()?;
         let Hold::Inhibited(inhibitor) = hold else { return None };
         let until = *self.holds.fading.get(inhibitor)?;
-        let is_fading = now < until && (!self.has_version_5 || is_in_grace(until, now));
-        is_fading.then(|| hold.clone())
+        is_in_grace(until, now).then(|| hold.clone())
     }
 
     pub(crate) fn stop_hold(&self, alert: &Alert) -> Option<Hold> {

@@ -56,15 +56,6 @@ pub struct UnconfirmedAlert {
     pub acknowledged: Option<Level>,
 }
 
-/// How a merge finds out whether a receiver that both sides have notified needs a correction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
-    /// By the states that they have sent last.
-    LastState,
-    /// By the digests of all their notifications, in cluster version 4.
-    History,
-}
-
 /// A fact of an isolated member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Report {

@@ -78,13 +78,13 @@ impl Facts {
         let Some(pending) = self.resets.get(key) else { return firing.state.time };
 
         // This alert is firing, so a reset to OK stems from another task's alert with its ID.
-        let is_of_another_task = self.has_version_5 && pending.level == Level::Ok;
+        let is_of_another_task = pending.level == Level::Ok;
         if is_of_another_task { firing.state.time } else { pending.after }
     }
 
     pub(crate) fn put_reset(&mut self, key: AlertKey, reset: Reset) {
         // Any other task may have continued the alert of a stopped one.
-        let is_for_one_task = self.has_version_5 && !self.scripts.is_stopped(&key.task);
+        let is_for_one_task = !self.scripts.is_stopped(&key.task);
         let key = if is_for_one_task { key } else { for_all_tasks(&key.topic, &key.id) };
         self.resets.put(key, reset);
     }

@@ -41,12 +41,12 @@ pub enum Outcome {
     Failing(Option<Failure>),
     /// The window of an `aggregate` that begins with this event is due.
     Summarize(DeliveryId),
-    /// Like `Forward`, for one task's alert with a shared ID. Needs cluster version 5.
+    /// Like `Forward`, for one task's alert with a shared ID.
     Escalate {
         task: Name,
         level: Level,
     },
-    /// For the timelines of any alerts, not only those of the result's group. Needs cluster version 5.
+    /// For the timelines of any alerts, not only those of the result's group.
     Holds(Vec<HoldChange>),
 }
 

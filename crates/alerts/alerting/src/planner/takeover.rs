@@ -153,8 +153,8 @@ impl Candidate<'_> {
         let entry = state.log.get(group);
         let may_be_pruned =
             self.end.is_some_and(|end| state.log.receivers()[&group.receiver].pruned >= end.revision);
-        // A merge accounts only for the alerts that the rejoin affects. From version 5 on, its end marks them as pruned.
-        let is_affected = !state.has_version_5 || state.rejoins.get(&self.key.topic, &self.key.id).is_some();
+        // A merge accounts only for the alerts that the rejoin affects. Its end marks them as pruned.
+        let is_affected = state.rejoins.get(&self.key.topic, &self.key.id).is_some();
         let is_merged = is_affected && entry.sent.is_some_and(|sent| sent.isolated);
         let is_listed = entry.listed_alert(fingerprint).is_some();
 

@@ -43,9 +43,6 @@ impl Owner {
 
     /// Plans and commits until nothing more is due.
     pub fn plan(&mut self, member: &mut Member, now: i64) {
-        if member.catalog.is_outdated() {
-            return;
-        }
         if !std::mem::replace(&mut self.has_started, true) {
             self.planner.reassign(member.catalog.alerting(), now, &mut self.submitted);
         }
@@ -83,7 +80,7 @@ impl Owner {
             .pending
             .values()
             .cloned()
-            .chain(member.catalog.deliveries().map(frozen::with_group))
+            .chain(member.catalog.deliveries())
             .collect()
     }
 

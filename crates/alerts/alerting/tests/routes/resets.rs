@@ -198,14 +198,6 @@ fn a_reset_follows_its_task_to_a_new_name() {
 }
 
 #[test]
-fn before_version_5_a_reset_applies_to_all_tasks() {
-    let mut story = Story::default();
-    story.apply(Command::RaiseVersion { version: 4 });
-    story.report_of("first", Warning).resolve_of("first", Warning);
-    assert_eq!(story.resets_of("second"), [(0, Ok)]);
-}
-
-#[test]
 fn each_task_continues_from_its_own_event_of_a_lost_entry() {
     let mut story = Story::routed(json!({}));
     story.report_of("first", Warning).report_of("second", Critical);

@@ -48,10 +48,8 @@ fn a_routed_summary_stops_reminding_with_its_task() {
 
 /// The alerts' records cannot provide this, so a grouping `aggregate` needs the event queue.
 #[test]
-fn a_summary_has_the_data_of_every_event_as_in_version_3() {
-    for version in [3, catalog::version::SUPPORTED] {
+fn a_summary_has_the_data_of_every_event() {
         let mut story = Story::default();
-        story.apply(Command::RaiseVersion { version });
         let grouping = json!({ "by": ["dc"], "interval": "10s", "topic": "groups" });
         for (topic, kind, options) in [("cpu", "aggregate", grouping), ("groups", "post", json!({}))] {
             let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
@@ -63,13 +61,10 @@ fn a_summary_has_the_data_of_every_event_as_in_version_3() {
         }
 
         let now = 20 * SECOND;
-        let limits = OutboxLimits::default();
-        story.apply(Command::CloseWindow { topic: "cpu".into(), handler: "h".into(), now, limits });
         story.owner.plan(&mut story.member, now);
 
         let summary = story.member.catalog.deliveries().next().unwrap().event;
         assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
-    }
 }
 
 #[test]

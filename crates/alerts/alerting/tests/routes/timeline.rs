@@ -1,5 +1,6 @@
 //! What the history notes and counts of each change.
 
+use catalog::key::Key;
 use super::*;
 use alert_types::notes::{Fact, HoldReason};
 use alert_types::tally::Counts;
@@ -186,17 +187,20 @@ fn the_counts_follow_a_renamed_task_and_end_with_it() {
 }
 
 #[test]
-fn the_history_of_version_4_is_counted_once_after_the_upgrade() {
+fn a_converted_history_is_counted_once() {
     let mut story = Story::default();
-    story.apply(Command::RaiseVersion { version: 4 });
     story.apply(Command::DefineHandler {
         topic: "cpu".into(),
         handler: spec("h", "post", json!({ "url": "u" })),
     });
     story.level("a", Critical).until(10).level("a", Ok).until(20);
-    assert!(story.member.catalog.alerting().tallies.is_empty());
 
-    story.apply(Command::RaiseVersion { version: 5 }).level("a", Critical).until(30);
+    // A converted catalog has neither notes nor tallies.
+    let is_converted = |key| !matches!(key, Key::Notes(_) | Key::RuleTally(_) | Key::AlertTally(..));
+    story.member.store.retain(|key, _| is_converted(Key::decode(key).unwrap()));
+    story.member.restart();
+
+    story.level("a", Critical).until(30);
     assert_eq!(
         story.counts(),
         Counts { notifications: 3, firings: 2, flapping: 1, brief: 1, savings: [2; 3] }

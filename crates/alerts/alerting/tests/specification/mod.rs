@@ -3,14 +3,13 @@
 //! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
 
 mod shared;
-mod version_3;
 mod world;
 
 use catalog::version::{OLDEST, SUPPORTED};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
-use test_support::specification::Property;
+use test_support::specification::{Notification, Property};
 use world::{ENDPOINTS, RECEIVED_RULE, Response, Step, World};
 
 fn step() -> impl Strategy<Value = Step> {
@@ -43,8 +42,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// At the end all receivers work, for longer than any delay.
-fn play(version: u32, steps: &[Step]) -> World {
-    let mut world = World::new(version);
+fn play(mut world: World, steps: &[Step]) -> World {
     let ending = ENDPOINTS.map(|endpoint| Step::Respond(endpoint, Response::Accept));
     for step in steps.iter().chain(&ending).chain([&Step::Wait(6)]) {
         world.step(step);
@@ -61,7 +59,7 @@ fn check(version: u32, cases: u32, sequences: impl Strategy<Value = Vec<Step>>) 
         Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
 
     let result = TestRunner::new(config).run(&sequences, |steps| {
-        let World { model, member, trace, .. } = play(version, &steps);
+        let World { model, member, trace, .. } = play(World::new(version), &steps);
         prop_assert!(model.violations.is_empty(), "{:#?}\n{}", model.violations, trace.join("\n"));
         prop_assert!(member.catalog.entries() == Vec::from_iter(member.store), "a change was not stored");
         Ok(())
@@ -86,25 +84,37 @@ fn the_five_properties_hold_across_a_rolling_upgrade() {
     check(OLDEST, 100, sequences);
 }
 
-#[test]
-fn an_upgrade_from_version_3_repeats_nothing_loses_nothing_and_closes_what_was_open() {
-    // Before the upgrade, only what version 3 gets right. It resolves a group around a held alert, so each has its own.
-    let before = prop_oneof![
-        5 => (select(&[(0, 0), (RECEIVED_RULE, 1)]), select(&[0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),
-        3 => (1..4u8).prop_map(Step::Wait),
-        1 => Just(Step::Silence(0, 60)),
-        1 => Just(Step::Inhibit(0, true)),
-        1 => Just(Step::Acknowledge((0, 0))),
-        1 => Just(Step::Disable(0)),
-        1 => select(&["script", "escalated"]).prop_map(|endpoint| Step::Respond(endpoint, Response::Unavailable)),
-    ];
-    let sequences = (prop::collection::vec(before, 1..12), prop::collection::vec(step(), 0..12));
-    check(3, 300, sequences.prop_map(|(before, after)| [before, vec![Step::Upgrade], after].concat()));
-}
-
 /// The model must be able to fail.
 #[test]
-fn version_3_breaks_each_property() {
+fn wrong_notifications_break_each_property() {
+    type Tampering = fn(Notification) -> Vec<Notification>;
+
+    let faults: [(Property, Tampering); 5] = [
+        (Property::MissedPage, |_| Vec::new()),
+        (Property::Orphan, |sent| Vec::from_iter(sent.resolved.is_empty().then_some(sent))),
+        (Property::FalsePage, |sent| {
+            let firing = sent.resolved.iter().map(|id| (*id, 3)).chain(sent.firing.clone()).collect();
+            vec![Notification { firing, resolved: Default::default(), ..sent }]
+        }),
+        (Property::FalseRecovery, |sent| {
+            let resolved = sent.firing.clone().into_iter().map(|(id, _)| id).collect();
+            let key = format!("{}-recovery", sent.key);
+            vec![sent.clone(), Notification { key, firing: Default::default(), resolved, ..sent }]
+        }),
+        (Property::Duplicate, |sent| vec![sent.clone(), Notification { key: format!("{}-copy", sent.key), ..sent }]),
+    ];
+
+    let steps = [Step::Level((0, 0), 3), Step::Wait(6), Step::Level((0, 0), 0), Step::Wait(18)];
+    assert_holds(&steps);
+    for (property, tampering) in faults {
+        let mut world = World::new(SUPPORTED);
+        world.tampering = Some(tampering);
+        assert!(play(world, &steps).model.violations.contains_key(&property), "{property:?}");
+    }
+}
+
+#[test]
+fn common_trouble_breaks_no_property() {
     use Step::*;
 
     let a = (0, 0);
@@ -113,24 +123,23 @@ fn version_3_breaks_each_property() {
     let wait = || Wait(3);
 
     let renamed = Tree { is_renamed: true, is_reordered: false, by_host: false };
-    for (property, steps) in [
-        (Property::MissedPage, vec![Respond("script", Response::Refuse), fire(a)]),
-        (Property::MissedPage, vec![fire(a), fire((1, 0))]),
-        (Property::MissedPage, vec![fire(a), Restore]),
-        (Property::MissedPage, vec![fire(a), LateHandler(true)]),
-        (Property::FalsePage, vec![Respond("first", Response::Unavailable), fire(a), wait(), Level(a, 0)]),
-        (Property::FalseRecovery, vec![fire(a), fire(b), wait(), Acknowledge(a), Level(b, 0)]),
-        (Property::Orphan, vec![fire(a), wait(), Delete(0)]),
-        (Property::Orphan, vec![fire(a), wait(), Respond("first", Response::Refuse), Level(a, 0), wait()]),
-        (Property::Duplicate, vec![fire(a), wait(), renamed]),
+    for steps in [
+        vec![Respond("script", Response::Refuse), fire(a)],
+        vec![fire(a), fire((1, 0))],
+        vec![fire(a), Restore],
+        vec![fire(a), LateHandler(true)],
+        vec![Respond("first", Response::Unavailable), fire(a), wait(), Level(a, 0)],
+        vec![fire(a), fire(b), wait(), Acknowledge(a), Level(b, 0)],
+        vec![fire(a), wait(), Delete(0)],
+        vec![fire(a), wait(), Respond("first", Response::Refuse), Level(a, 0), wait()],
+        vec![fire(a), wait(), renamed],
     ] {
-        assert!(play(3, &steps).model.violations.contains_key(&property), "{property:?}: {steps:?}");
         assert_holds(&steps);
     }
 }
 
 fn assert_holds(steps: &[Step]) {
-    let World { model, trace, .. } = play(SUPPORTED, steps);
+    let World { model, trace, .. } = play(World::new(SUPPORTED), steps);
     assert!(model.violations.is_empty(), "{:#?}\n{}", model.violations, trace.join("\n"));
 }
 
@@ -170,7 +179,7 @@ fn the_acknowledgement_of_a_stopped_rule_holds_no_escalation_of_another_with_its
     assert_holds(&[&acknowledged[..], &rising].concat());
 
     let inherited = [Level((1, 0), 3), Delete(0), Wait(6)];
-    let world = play(SUPPORTED, &[&acknowledged[..], &inherited].concat());
+    let world = play(World::new(SUPPORTED), &[&acknowledged[..], &inherited].concat());
     let escalated = world.member.catalog.alerting().topics.alert("chief", "0", "1").unwrap();
     assert_eq!(escalated.ack, None);
 }

@@ -1,7 +1,6 @@
 //! Takes each step both in a catalog with its planner and in the model.
 
 use super::shared::{self, SharedIds};
-use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert_types::{Delivery, DropReason, HandlerSpec, SilenceSpec};
@@ -75,10 +74,11 @@ pub struct World {
     by_host: bool,
     /// Seconds by which the server's clock is ahead.
     skew: i64,
-    /// Only version 5 keeps the timers of a shared ID apart.
     shared: Option<SharedIds>,
     begun: BTreeMap<AlertId, i64>,
     pub trace: Vec<String>,
+    /// Changes what the receivers get, for the test of the model itself.
+    pub tampering: Option<fn(Notification) -> Vec<Notification>>,
 }
 
 fn spec(id: &str, kind: &str, options: Value) -> HandlerSpec {
@@ -131,9 +131,7 @@ impl World {
         world.model.endpoints = endpoints.map(|(name, endpoint)| (name.to_owned(), endpoint)).into();
         world.model.inhibit_rules = vec![(RECEIVED_RULE, 1), (0, RECEIVED_RULE)];
         world.set_tree(false, false, false);
-        if version >= 5 {
-            world.watch_shared_ids();
-        }
+        world.watch_shared_ids();
 
         for rule in 0..RECEIVED_RULE {
             world.start(rule, 2);
@@ -159,7 +157,6 @@ impl World {
     }
 
     fn apply(&mut self, command: Command) {
-        let command = if self.member.catalog.is_outdated() { version_3::proposal(command) } else { command };
         self.member.apply(&command).unwrap_or_else(|rejection| panic!("{command:?}: {rejection}"));
     }
 
@@ -357,9 +354,7 @@ impl World {
             }
         }
 
-        if !self.member.catalog.is_outdated() {
             self.apply(Command::EndOrphans { orphans, now: self.now(), limits: limits() });
-        }
 
         for id in self.model.alerts.keys().filter(|(of, _)| *of == rule).copied().collect::<Vec<_>>() {
             self.model.set_level(id, 0);
@@ -451,11 +446,6 @@ impl World {
 
     fn plan(&mut self) {
         let now = self.now();
-        if self.member.catalog.is_outdated() {
-            for command in version_3::timers(&self.member.catalog, now, limits()) {
-                self.apply(command);
-            }
-        }
         self.owner.plan(&mut self.member, now);
     }
 
@@ -562,6 +552,12 @@ impl World {
             is_reminder: delivery.previous_level == state.level,
         };
         self.trace.push(format!("{}   {endpoint} {alerts:?} {}", self.model.now, notification.key));
-        self.model.receive(endpoint, notification);
+        let received = match self.tampering {
+            Some(tamper) => tamper(notification),
+            None => vec![notification],
+        };
+        for notification in received {
+            self.model.receive(endpoint, notification);
+        }
     }
 }

@@ -106,7 +106,7 @@ pub(crate) fn findings<'a>(
     findings
 }
 
-/// What cluster version 4 has recorded.
+/// The findings of a converted change, which has no notes.
 fn without_notes<'a>(alerting: &Alerting, number: u64, change: &Change) -> Vec<Finding<'a>> {
     let mut findings = held_at_first(change);
     for (topic, handler) in alerting.history.sent_to(number) {

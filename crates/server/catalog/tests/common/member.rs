@@ -75,10 +75,7 @@ impl Member {
     pub fn apply(&mut self, command: &Command) -> Result<Outcome, catalog::Rejection> {
         let command = Command::decode(&command.encode()).expect("a command reads back");
         self.index += 1;
-        // Most tests raise no version, and mean the current one.
-        let is_frozen = self.catalog.version() == 3 || command == Command::RaiseVersion { version: 3 };
-        let apply = if is_frozen { frozen::apply } else { Catalog::apply };
-        let outcome = apply(&mut self.catalog, self.index, &command);
+        let outcome = self.catalog.apply(self.index, &command);
         self.inputs.append(self.catalog.take_plan_inputs());
         self.save();
         outcome
@@ -103,7 +100,6 @@ impl Member {
     }
 
     pub fn restart(&mut self) {
-        let load = if self.catalog.version() == 3 { frozen::load } else { Catalog::load };
-        self.catalog = load(&self.store).expect("what was stored can be loaded");
+        self.catalog = Catalog::load(&self.store).expect("what was stored can be loaded");
     }
 }

@@ -5,7 +5,7 @@ use catalog::Catalog;
 use catalog::key::Key;
 use cluster::raft::{Position, local_position};
 use limits::{Failure, permanent};
-use member::catalog_store::{changes, load_catalog};
+use member::catalog_store::{changes, confirm_conversion, load_catalog};
 use member::clustered::member_id;
 use member::clustered::replica::read_pairs;
 use member::shard_count;
@@ -27,9 +27,6 @@ const BATCH_BYTES: usize = 4 << 20;
 
 /// The subdirectory in which the data is built before it is moved into place.
 const UNFINISHED: &str = "restoring";
-
-/// Builds that only know earlier formats would not move the state to the new shards.
-const RESHARDING_FORMAT: u32 = 3;
 
 /// Checks a backup without writing anything. The error says what to do.
 pub fn verify(mut from: impl Read) -> Result<(), Failure> {
@@ -140,17 +137,16 @@ fn build_store(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32,
     let mut shards = writer.shards;
     // A newer version may have written it.
     let mut catalog = load_catalog(&state).map_err(Failure::permanent)?;
+    state.write(&confirm_conversion(&mut catalog), false).map_err(Failure::transient)?;
     catalog.alerting_mut().abandon_queues();
     state.write(&changes(&mut catalog), false).map_err(Failure::transient)?;
 
-    let mut version = catalog.version();
     let found = shard_count::stored(&state).map_err(Failure::transient)?;
     if let Some(found) = found.filter(|found| wanted != 0 && wanted != *found) {
         // No old call has this index.
         let index = shards.iter().map(|(_, index)| *index).max().unwrap_or(0) + 1;
         shard_count::change(&state, (found, wanted), index).map_err(Failure::transient)?;
         shards = (0..wanted).map(|shard| (shard, index)).collect();
-        version = version.max(RESHARDING_FORMAT);
     }
 
     state.flush().map_err(Failure::transient)?;
@@ -161,7 +157,7 @@ fn build_store(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32,
             .and_then(|written| log.wait_durable(written))
             .map_err(Failure::transient)?;
     }
-    Ok(version)
+    Ok(catalog.version())
 }
 
 struct Writer<'s> {

@@ -4,7 +4,6 @@
 //! would keep each other from following a correction of all machines.
 
 use super::Member;
-use super::gather::GetStatus;
 use super::peers::{PROBE_INTERVAL, PROBE_TIMEOUT};
 use crate::calls::{Call, Envelope};
 use cluster::{MemberId, carrier::kind};
@@ -160,13 +159,7 @@ impl Member {
 
     async fn sample_of(&self, id: MemberId) -> Option<Sample> {
         let asked_at = Instant::now();
-        let has_version_5 = self.catalog().has_version_5();
-        let time = if has_version_5 {
-            self.membership().call(id, &GetTime, PROBE_TIMEOUT).await.ok()?
-        } else {
-            let status = self.membership().call(id, &GetStatus, PROBE_TIMEOUT).await.ok()??;
-            MemberTime { machine: status.time_ms.saturating_mul(1_000_000), confirmed: None }
-        };
+        let time = self.membership().call(id, &GetTime, PROBE_TIMEOUT).await.ok()?;
 
         let reading = self.clock().read();
         let sample = Sample {

@@ -4,7 +4,7 @@
 use super::Member;
 use crate::catalog_store::SAVE_INTERVAL;
 use crate::membership::CALL_TIMEOUT;
-use cluster::raft::Error;
+use cluster::raft::{Content, Error, read_committed};
 use shard::entry::group;
 use std::sync::Arc;
 
@@ -22,12 +22,31 @@ pub async fn run(member: Arc<Member>) {
 
 async fn purge(member: &Member) -> Result<(), Error> {
     member.control.snapshot_saved().await?;
+    if let Some(index) = outdated_start(member) {
+        member.control.purge(index).await?;
+    }
     for group in member.groups.all() {
         if let Some(index) = member.host.recovery.log.pinning_index(group.number()) {
             group.purge(index).await?;
         }
     }
     Ok(())
+}
+
+/// The index of the control log's first command, if that has an outdated version. A new member cannot follow such a log from its
+/// start. Without that entry, it gets a snapshot instead.
+fn outdated_start(member: &Member) -> Option<u64> {
+    let log = &member.host.recovery.log;
+    if log.bounds(0).purged.is_some() || member.catalog().is_outdated() {
+        return None;
+    }
+
+    let mut entries = log.read(0, 0..u64::MAX).map_while(|record| read_committed(record.ok()?).ok());
+    let (index, first) = entries.find_map(|entry| match entry.content {
+        Content::Proposal(proposal) => Some((entry.id.index, proposal.bytes)),
+        _ => None,
+    })?;
+    convert::decode_command(&first).is_ok_and(|first| convert::begins_outdated(&first)).then_some(index)
 }
 
 /// A checkpoint's own entries can be purged only after the next one. An empty write causes that, whichever member leads.

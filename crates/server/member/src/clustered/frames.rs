@@ -12,7 +12,7 @@ use std::sync::{Arc, Weak};
 /// Bytes before the entry in a frame: the write's number and both parts of its identity.
 pub const HEADER: usize = 24;
 
-/// Added to the number of a write that the leader may merge. Needs cluster version 5.
+/// Added to the number of a write that the leader may merge.
 pub const MAY_MERGE: u64 = 1 << 63;
 
 /// Maximum series definitions per frame.

@@ -7,7 +7,6 @@ use crate::host::Host;
 use crate::replicated::{ReplicatedState, is_alert_traffic};
 use crate::wire;
 use bytes::Bytes;
-use catalog::Command;
 use cluster::raft::{self, CommittedEntry, Content, Machine, Position, Proposal, SnapshotSource};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -20,7 +19,7 @@ use tokio::task::block_in_place;
 /// Alert traffic up to this size is applied on Raft's own thread. Handing the runtime to another one would cost more.
 const INLINE_BYTES_MAX: usize = 4 << 10;
 
-/// Proposal kind of a [`Command`].
+/// Proposal kind of a [`catalog::Command`].
 const COMMAND: u8 = 1;
 
 pub fn proposal(command: Bytes) -> Proposal {
@@ -31,10 +30,6 @@ pub fn proposal(command: Bytes) -> Proposal {
 /// log.
 pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
     Ok(log.last_index(0).is_some() || catalog_store::has_position(state)?)
-}
-
-fn is_migrated(entry: &CommittedEntry) -> bool {
-    matches!(&entry.content, Content::Proposal(proposal) if proposal.kind == migrate::format1::COMMAND)
 }
 
 /// Converts standalone data into the Raft state of a cluster's first member.
@@ -71,16 +66,8 @@ impl ControlMachine {
         ControlMachine { replicated }
     }
 
-    fn apply_all(&self, entries: &[CommittedEntry]) -> io::Result<Vec<Bytes>> {
-        let mut responses = Vec::with_capacity(entries.len());
-        for run in entries.chunk_by(|a, b| is_migrated(a) == is_migrated(b)) {
-            responses.extend(self.apply_run(run)?);
-        }
-        Ok(responses)
-    }
-
     /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
-    fn apply_run(&self, entries: &[CommittedEntry]) -> io::Result<Vec<Bytes>> {
+    fn apply_all(&self, entries: &[CommittedEntry]) -> io::Result<Vec<Bytes>> {
         let mut position = self.replicated.store.positions().applied.unwrap_or_default();
         let mut commands = Vec::new();
         let mut offsets = Vec::new();
@@ -89,7 +76,7 @@ impl ControlMachine {
             position.id = entry.id;
             match &entry.content {
                 Content::Proposal(proposal) => {
-                    let command = Command::decode(&proposal.bytes)
+                    let command = convert::decode_command(&proposal.bytes)
                         .map_err(|error| self.halt(entry.id.index, &error))?;
                     commands.push((entry.id.index, command));
                     offsets.push(offset);
@@ -102,14 +89,10 @@ impl ControlMachine {
 
         // After a power failure the log is replayed only once a leader reports the commit index. A member that restarts in
         // isolation has no leader, and would drop the points of a task that it lacks.
-        let is_migration = entries.first().is_some_and(is_migrated);
-        let saves_later = is_alert_traffic(&commands) && !is_migration;
+        let saves_later = is_alert_traffic(&commands);
 
         let apply = || {
-            self.replicated.apply(position.id.index, &commands, saves_later, |catalog| {
-                if is_migration {
-                    migrate::format1::restrict(catalog);
-                }
+            self.replicated.apply(position.id.index, &commands, saves_later, || {
                 self.replicated.store.set_applied(position);
             })
         };
@@ -117,6 +100,9 @@ impl ControlMachine {
         let is_quick = bytes <= INLINE_BYTES_MAX
             && commands.iter().all(|(_, command)| command.publishes_events() || command.is_report());
         let applied = if saves_later && is_quick { apply() } else { block_in_place(apply) };
+        if let Some(why) = self.replicated.unreadable.get() {
+            return Err(io::Error::other(why.clone()));
+        }
 
         let mut responses = vec![Bytes::new(); entries.len()];
         for (offset, applied) in offsets.into_iter().zip(applied) {
@@ -167,10 +153,11 @@ struct CatalogSource {
 
 impl SnapshotSource for CatalogSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
-        let catalog = self.replicated.catalog.read();
-        let entries = catalog.entries();
-        let position = self.replicated.store.positions().applied.unwrap_or_default();
-        drop(catalog);
+        let store = &self.replicated.store;
+        let (entries, position) = store.old_checkpoint().map_err(io::Error::other)?.unwrap_or_else(|| {
+            let catalog = self.replicated.catalog.read();
+            (catalog.entries(), store.positions().applied.unwrap_or_default())
+        });
 
         let mut out = BufWriter::new(out);
         for (key, value) in entries {
@@ -185,8 +172,8 @@ impl SnapshotSource for CatalogSource {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use catalog::Catalog;
-    use catalog::version::SUPPORTED;
+    use catalog::{Catalog, Command};
+    use catalog::version::{OLDEST, SUPPORTED};
     use cluster::raft::EntryId;
     use handler::{Deliverer, Handlers};
     use store::DataDir;
@@ -201,7 +188,8 @@ mod tests {
         let replicated = ReplicatedState::new(
             1,
             Catalog::new(),
-            catalog_store::CatalogStore::open(state, data_dir.format()).unwrap(),
+            Default::default(),
+            catalog_store::CatalogStore::open(state, data_dir.format(), &Catalog::new()).unwrap(),
             deliverer,
             Default::default(),
         );
@@ -238,12 +226,24 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn a_member_stops_and_stores_nothing_if_an_earlier_release_has_converted_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let machine = open(&DataDir::open(dir.path()).unwrap());
+        let raise = |index, version| entry(index, Command::RaiseVersion { version }.encode());
+        machine.apply_all(&[raise(1, OLDEST - 1)]).unwrap();
+
+        let error = machine.apply_all(&[raise(2, OLDEST)]).unwrap_err().to_string();
+        assert!(error.contains("Start this member with the previous release"), "{error}");
+        assert_eq!(machine.position(), None);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn the_format_of_the_directory_follows_the_cluster_version() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         let machine = open(&data_dir);
         machine.apply_all(&[entry(1, Command::DeleteTask { id: "t".into() }.encode())]).unwrap();
-        assert_eq!(data_dir.format().read().unwrap(), Some(2));
+        assert_eq!(data_dir.format().read().unwrap(), Some(OLDEST));
         machine.apply_all(&[entry(2, Command::RaiseVersion { version: SUPPORTED }.encode())]).unwrap();
         assert_eq!(data_dir.format().read().unwrap(), Some(SUPPORTED));
     }

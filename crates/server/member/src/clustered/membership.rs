@@ -50,6 +50,7 @@ impl Membership for Member {
         host.spawn(clocks::follow_majority(self.clone()));
         host.spawn(duties::reassign(self.clone()));
         host.spawn(compaction::run(self.clone()));
+        host.spawn(conversion::run(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));
         host.spawn(join::monitor_isolated_peers(self.clone()));
         host.spawn(super::late::watch_late_deliveries(self.clone()));

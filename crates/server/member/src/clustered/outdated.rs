@@ -21,30 +21,17 @@ impl Member {
             if supported < OLDEST && catalog.removed(peer.about.id).is_none() {
                 let why = permanent!(
                     "{} runs a release with cluster version {supported}, but a rolling upgrade to this release starts from \
-                     version {OLDEST}. Start this member with the old release again. Then either upgrade one member at a time \
+                     version {OLDEST}. Start this member with the old release again; a new member needs an empty data \
+                     directory for that. Then either upgrade one member at a time \
                      to the release with version {OLDEST} first, or, if all members have persistent disks, stop them all and \
                      start them with this release. See docs/manual/operate/upgrade.md",
                     peer.about.name
                 );
-
-                if let Err(error) = self.forget_unused_shard_count() {
-                    tracing::warn!(%error, "empty the data directory before you start the old release on it");
-                }
-
                 self.shut_down(why.to_string());
                 return Err(why);
             }
         }
         Ok(())
-    }
-
-    /// A new directory has this build's default number of shards, which the old build cannot adapt to the cluster's.
-    fn forget_unused_shard_count(&self) -> store::Result<()> {
-        let recovery = &self.host.recovery;
-        if super::is_clustered(&recovery.log, &recovery.state)? {
-            return Ok(());
-        }
-        recovery.state.delete_prefix(store::Family::Checkpoints, crate::shard_count::KEY, true)
     }
 
     /// Names the members that an outdated cluster waits for. `None` if it is not outdated, or about to raise its version.

@@ -3,7 +3,6 @@
 
 use super::Member;
 use super::machine::proposal;
-use crate::catalog_store;
 use crate::wire::{self, AppliedCommand, ProposeResponse, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
@@ -65,9 +64,8 @@ impl Member {
 
     /// Retries an idempotent change until it is applied.
     pub async fn propose_until_applied(&self, command: &Command) -> Result<AppliedCommand, Failure> {
-        // Before version 5, a report that follows the merge would repeat its notification.
         let is_own_report = matches!(command, Command::RecordPlans { member, .. } if *member == self.me());
-        let waits_for_merge = command.publishes_events() || (is_own_report && self.catalog().has_version_5());
+        let waits_for_merge = command.publishes_events() || is_own_report;
 
         loop {
             if waits_for_merge {
@@ -88,15 +86,16 @@ impl Member {
     }
 
     async fn propose_once(&self, command: &Command) -> ProposeResponse {
-        if !command.is_about_membership() && self.catalog().is_outdated() {
+        if !command.is_allowed_while_outdated() && self.catalog().is_outdated() {
             return ProposeResponse::Retry(self.why_not_current());
         }
 
         let Some(leader) = self.control_leader() else {
             return ProposeResponse::Retry("the control group has no leader".into());
         };
-        let encoding = catalog_store::encoding(&self.catalog());
-        let body: Bytes = encoding(command.encode()).into();
+        // An outdated cluster may still return to a build that cannot decompress.
+        let plain = command.encode();
+        let body = Bytes::from(if self.catalog().is_outdated() { plain } else { catalog::codec::compress(plain) });
         if leader == self.me() {
             return self.propose_here(leader, body).await;
         }

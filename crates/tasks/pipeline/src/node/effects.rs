@@ -91,7 +91,7 @@ pub enum Request {
     /// Reads how many replicas a resource has. With `change`, it gets the second number of them if it still has the
     /// first. The response is encoded by [`crate::nodes::autoscale::encode_response`].
     Scale { resource: Resource, change: Option<(i64, i64)> },
-    /// For the store of the task's rule group. Needs cluster version 5.
+    /// For the store of the task's rule group.
     Rules(RulesRequest),
     /// Counts the groups of the calling `stats` node in all shards. The response is a [`crate::nodes::stats::Census`]. Needs
     /// cluster version 5.

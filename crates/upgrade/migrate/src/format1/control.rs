@@ -6,15 +6,8 @@ use crate::Cause;
 use crate::progress::Progress;
 use crate::transcode::{Result, transcode};
 use catalog::key::Key;
-use catalog::{Catalog, Command};
 use model::Name;
 use store::Family;
-
-/// The kind of a proposal that holds a converted command. [`restrict`] must follow when it is applied.
-pub const COMMAND: u8 = 2;
-
-/// The first bytes of the catalog keys that format 1 has.
-const KEYS: &[u8] = b"mktesodlcbxprhin";
 
 const RUN_KEY: u8 = b'r';
 
@@ -26,14 +19,6 @@ const START_TASK: u32 = 18;
 
 /// Format 2 inserted a variant here.
 const MOVE_TOPIC: u32 = 20;
-
-/// Drops what format 1 did not record, such as the history and tags of alerts. Members stop at different points of the
-/// log. One that applies old commands after its migration must reach the same catalog as one that applied them before.
-pub fn restrict(catalog: &mut Catalog) {
-    let mut entries = catalog.entries();
-    entries.retain(|(key, _)| KEYS.contains(&key[0]));
-    catalog.replace(frozen::load(entries).expect("the values of format 1 refer to no others"));
-}
 
 pub fn command(old: &[u8]) -> std::result::Result<Vec<u8>, String> {
     let new = transcode(old, |t| {
@@ -50,7 +35,7 @@ pub fn command(old: &[u8]) -> std::result::Result<Vec<u8>, String> {
         t.copy_rest()
     });
     let new = new.map_err(|error| error.to_string())?;
-    Command::decode(&new).map(|_| new).map_err(|error| error.to_string())
+    convert::decode_command(&new).map(|_| new).map_err(|error| error.to_string())
 }
 
 /// Returns the revision and the converted definition of a run in the catalog.
@@ -102,7 +87,7 @@ impl Migration<'_> {
         self.new
             .state
             .scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
-        frozen::load(entries)?;
+        convert::load(&entries)?;
         Ok(())
     }
 }
@@ -110,7 +95,7 @@ impl Migration<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Level, TagSet};
+    use catalog::Command;
     use std::assert_matches;
 
     fn converted(old: impl serde::Serialize) -> Command {
@@ -125,24 +110,4 @@ mod tests {
         assert!(command(&[ENCODING, 19]).is_err());
     }
 
-    #[test]
-    fn a_restricted_catalog_keeps_levels_and_drops_what_format_1_did_not_record() {
-        let state = ("a", "message", "", 1i64, 0i64, Level::Critical);
-        let origin = ("cpu", "task", "host=a", "", TagSet::new([("host", "a")]));
-        let no_data = (0u8, 0u8);
-        let event =
-            ((0u32, 1u64, 0u32), vec!["t"], state, Level::Ok, true, origin, no_data, "alert2", [0u8; 3]);
-        let publish = converted((4u32, vec![event], 1i64, (100u32, 1u64 << 20, i64::MAX)));
-        let mut catalog = Catalog::new();
-        frozen::apply(&mut catalog, 1, &publish).unwrap();
-
-        let has_history = |catalog: &Catalog| {
-            catalog.entries().iter().any(|(key, _)| matches!(Key::decode(key), Ok(Key::Change(_))))
-        };
-        assert!(has_history(&catalog));
-
-        restrict(&mut catalog);
-        assert!(!has_history(&catalog));
-        assert_eq!(catalog.topic("t").unwrap().event("a").unwrap().level, Level::Critical);
-    }
 }
