@@ -7,12 +7,11 @@ use crate::recordings::Jobs;
 use crate::tables::StoredTables;
 use crate::tasks::Definitions;
 use crate::users::Accounts;
-use crate::{Command, ConfigOverrides, DroppedDelivery, LoadDir, QueueChanges, Rejection, Removed, Task};
+use crate::{Command, ConfigOverrides, LoadDir, Outcome, Rejection, Removed};
 use alert_types::TrackedValue;
 use alerting::{Alerting, TaskChange};
 use model::Time;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// Each part executes its own commands and tracks its changes.
 #[derive(Clone, Debug, Default)]
@@ -31,21 +30,6 @@ pub struct Catalog {
     pub(crate) replacement: Vec<u8>,
     /// Keys to store in addition to those that the parts report.
     pub(crate) dirty: BTreeSet<Key>,
-}
-
-#[derive(Clone, Debug)]
-pub enum Outcome {
-    /// The log index was applied before, so nothing has changed.
-    Repeated,
-    Done,
-    /// The task after the command.
-    Task(Arc<Task>),
-    Published(QueueChanges),
-    Dropped(Vec<DroppedDelivery>),
-    Started {
-        /// Index of the start in the catalog's log.
-        revision: u64,
-    },
 }
 
 impl Catalog {

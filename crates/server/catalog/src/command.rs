@@ -2,11 +2,7 @@
 //! the variants named `Unused` keep the numbers of those after them.
 
 use crate::version::SUPPORTED;
-use crate::{
-    Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
-    MemberStatus, OutboxLimits, Recording, Replay, Status, Task, TaskKind, Template, TemplateUpdate, User,
-    UserPatch, Var, codec,
-};
+use crate::{Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus, OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch, codec};
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::record::SelectedAlert;
 use alerting::rejoin::Report;
@@ -14,7 +10,7 @@ use alerting::results::PlanResult;
 use alerting::{Order, Orphan};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A change of the catalog. `now` is the proposer's clock, because applying a command must not read one.
@@ -539,19 +535,6 @@ pub enum Command {
         /// The last part has the cluster version that the catalog gets.
         version: Option<u32>,
     },
-}
-
-/// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct TaskPatch {
-    pub id: Option<Name>,
-    pub kind: Option<TaskKind>,
-    pub dbrps: Option<Vec<Dbrp>>,
-    pub script: Option<String>,
-    pub vars: Option<BTreeMap<String, Var>>,
-    /// `Some(None)` removes the template.
-    pub template_id: Option<Option<Name>>,
-    pub status: Option<Status>,
 }
 
 impl Command {

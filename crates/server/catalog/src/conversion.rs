@@ -1,7 +1,8 @@
 //! Makes all members agree on one converted catalog. Each has converted its own checkpoint, so their catalogs can differ. One
 //! member sends its catalog through the log, in parts, and all replace theirs with it (`docs/internals/formats.md`).
 
-use crate::version::{OLDEST, check_support};
+use crate::members::version::check_support;
+use crate::version::OLDEST;
 use crate::{Catalog, Outcome, Rejection, codec};
 
 impl Catalog {

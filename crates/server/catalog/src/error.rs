@@ -26,7 +26,7 @@ pub enum Rejection {
     RecordingId(String),
     #[error("recording {0} already exists: delete it, or choose another ID")]
     RecordingExists(String),
-    #[error("there are {max} recordings: delete some", max = crate::recordings::RECORDINGS_MAX)]
+    #[error("there are {max} recordings: delete some", max = crate::maxima::RECORDINGS_MAX)]
     TooManyRecordings,
     #[error("replay ID must contain only letters, numbers, '-', '.' and '_'. {0:?}")]
     ReplayId(String),
@@ -36,7 +36,7 @@ pub enum Rejection {
     UserExists,
     #[error("no user exists")]
     NoUser,
-    #[error("there are {max} users: delete some", max = crate::users::USERS_MAX)]
+    #[error("there are {max} users: delete some", max = crate::maxima::USERS_MAX)]
     TooManyUsers,
     #[error("the configuration was changed concurrently: review it and try again")]
     ConfigChanged,
@@ -44,18 +44,18 @@ pub enum Rejection {
     NoFluxTask,
     #[error("the task was changed concurrently: review it and try again")]
     FluxTaskChanged,
-    #[error("there are {max} Flux tasks: delete some", max = crate::flux::TASKS_MAX)]
+    #[error("there are {max} Flux tasks: delete some", max = crate::maxima::FLUX_TASKS_MAX)]
     TooManyFluxTasks,
     /// Another member was faster, or the run was canceled.
     #[error("the run was changed concurrently: review it and try again")]
     FluxRunChanged,
     #[error("run already queued")]
     FluxRunQueued,
-    #[error("{max} runs of this task are queued: try again when some have ended", max = crate::flux::OPEN_MAX)]
+    #[error("{max} runs of this task are queued: try again when some have ended", max = crate::maxima::OPEN_FLUX_RUNS_MAX)]
     TooManyFluxRuns,
     #[error("another member is loading its load directory")]
     Loading,
-    #[error("{max} replays are running: wait, or delete some", max = crate::recordings::REPLAYS_MAX)]
+    #[error("{max} replays are running: wait, or delete some", max = crate::maxima::REPLAYS_MAX)]
     TooManyReplays,
     /// A task, topic or handler has a name that is not allowed, or a match expression is wrong.
     #[error(transparent)]
@@ -72,8 +72,8 @@ pub enum Rejection {
     ConvertedByEarlierRelease(u32),
     #[error(
         "there can be {} tables of {} bytes each: delete some tables or rows",
-        crate::tables::TABLES_MAX,
-        crate::tables::TABLE_BYTES_MAX
+        crate::maxima::TABLES_MAX,
+        crate::maxima::TABLE_BYTES_MAX
     )]
     TableLimit,
     #[error(

@@ -1,5 +1,6 @@
 //! Flux tasks and their latest runs. Older runs are in a bucket of InfluxDB.
 
+use crate::maxima::{FLUX_TASKS_MAX, OPEN_FLUX_RUNS_MAX};
 use crate::{MemberId, Outcome, Rejection};
 use alert_types::Table;
 use model::Time;
@@ -7,11 +8,6 @@ use model::units::SECOND;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-pub const TASKS_MAX: usize = 1000;
-
-/// Limits the queued and running runs of a task.
-pub const OPEN_MAX: usize = 200;
 
 /// Runs of a task that have ended and are remembered.
 const ENDED_MAX: usize = 20;
@@ -138,7 +134,7 @@ impl FluxRuns {
         match run.requested {
             None if run.scheduled_for <= self.scheduled => Err(Rejection::FluxRunChanged),
             Some(_) if self.open().any(is_queued) => Err(Rejection::FluxRunQueued),
-            _ if self.open().count() >= OPEN_MAX => Err(Rejection::TooManyFluxRuns),
+            _ if self.open().count() >= OPEN_FLUX_RUNS_MAX => Err(Rejection::TooManyFluxRuns),
             _ => Ok(()),
         }
     }
@@ -183,7 +179,7 @@ impl Flux {
         if before.map_or(0, |before| before.revision) != task.revision {
             return Err(Rejection::FluxTaskChanged);
         }
-        if before.is_none() && self.tasks.len() >= TASKS_MAX {
+        if before.is_none() && self.tasks.len() >= FLUX_TASKS_MAX {
             return Err(Rejection::TooManyFluxTasks);
         }
 

@@ -2,7 +2,7 @@
 
 use crate::key::Key;
 use crate::load::Meta;
-use crate::sessions::EndedSessions;
+use crate::users::sessions::EndedSessions;
 use crate::{Catalog, Command, codec};
 use alert_types::DropReason;
 use alerting::outbox::StoredDelivery;
@@ -93,7 +93,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Reset(..) | Key::TaskReset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
-        Key::Terms(_) => value::<crate::terms::TermStarts>,
+        Key::Terms(_) => value::<crate::members::TermStarts>,
         Key::Trial => value::<alerting::Trial>,
         Key::Capacity => value::<alerting::capacity::Capacity>,
         Key::Locality => value::<bool>,

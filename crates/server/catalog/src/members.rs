@@ -1,7 +1,9 @@
 //! The members of a cluster, and those that were removed permanently.
 
+pub(crate) mod placement;
+pub(crate) mod version;
+
 use crate::ShardPlace;
-use crate::terms::TermStarts;
 use crate::{Outcome, Rejection};
 use alert_types::{Table, TrackedValue};
 use model::{Name, Time};
@@ -46,6 +48,9 @@ pub enum MemberStatus {
 
 /// More control group voters would slow every change and add little safety.
 pub const CONTROL_VOTERS_MAX: usize = 5;
+
+/// By term, the last index of the shard's log when its leader began.
+pub(crate) type TermStarts = BTreeMap<u64, u64>;
 
 /// The role of a member that votes and keeps logs, but runs no tasks.
 pub const WITNESS: &str = "witness";
@@ -147,7 +152,7 @@ impl Roster {
             return Err(Rejection::MemberIdTaken { name: known.name.to_string(), uuid: known.uuid.clone() });
         }
 
-        crate::version::check_support(member, self.version())?;
+        version::check_support(member, self.version())?;
         let replaced =
             self.members.values().filter(|known| known.name == member.name && known.id != member.id);
         for id in replaced.map(|known| known.id).collect::<Vec<_>>() {

@@ -1,7 +1,7 @@
 //! Read access to the catalog's definitions and membership.
 
 use crate::key::Key;
-use crate::sessions::ENDED_MAX;
+use crate::users::sessions::ENDED_MAX;
 use crate::tables::Tables;
 use crate::{
     Catalog, Cluster, ConfigOverrides, FluxRuns, FluxTask, LoadDir, Member, MemberId, Recording, Removed,

@@ -1,5 +1,6 @@
 //! Recordings and replays. The file of a recording is on one member, which also runs its replays.
 
+use crate::maxima::{RECORDINGS_MAX, REPLAYS_MAX};
 use crate::{MemberId, Outcome, Rejection, TaskKind};
 use alert_types::Table;
 use alert_types::check_task_id;
@@ -7,12 +8,6 @@ use model::{Name, Origin, Time, policy_covers};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
-
-/// Further recordings are refused until some are deleted.
-pub const RECORDINGS_MAX: usize = 1000;
-
-/// A new replay takes the place of the oldest one that has ended.
-pub const REPLAYS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobStatus {

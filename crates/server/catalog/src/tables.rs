@@ -1,15 +1,11 @@
 //! Tables that `sideload` nodes read, such as thresholds by host: named rows of scalar values.
 
+use crate::maxima::{TABLE_BYTES_MAX, TABLES_MAX};
 use crate::{Outcome, Rejection};
 use model::Name;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Bytes of one table as JSON. A change logs the whole table in each shard, for each node that reads it.
-pub const TABLE_BYTES_MAX: usize = 1 << 20;
-
-pub const TABLES_MAX: usize = 100;
 
 /// Each row is an object.
 pub type Table = Map<String, Value>;

@@ -126,6 +126,19 @@ pub fn task_bytes(script: &str, vars: &BTreeMap<String, Var>, dbrps: &[Dbrp]) ->
     script.len() + vars.iter().map(var).sum::<usize>() + dbrps.sum::<usize>()
 }
 
+/// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct TaskPatch {
+    pub id: Option<Name>,
+    pub kind: Option<TaskKind>,
+    pub dbrps: Option<Vec<Dbrp>>,
+    pub script: Option<String>,
+    pub vars: Option<BTreeMap<String, Var>>,
+    /// `Some(None)` removes the template.
+    pub template_id: Option<Option<Name>>,
+    pub status: Option<Status>,
+}
+
 impl Task {
     /// Bytes of its definition.
     pub fn bytes(&self) -> usize {

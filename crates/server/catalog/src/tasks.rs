@@ -1,5 +1,8 @@
 //! Commands about tasks.
 
+pub(crate) mod runs;
+pub(crate) mod templates;
+
 use crate::{Outcome, Rejection, Run, Status, Task, TaskPatch, Template};
 use alert_types::Table;
 use alert_types::check_task_id;

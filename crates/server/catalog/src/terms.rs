@@ -12,16 +12,12 @@
 
 use crate::{Catalog, Outcome};
 use model::{Identity, Time};
-use std::collections::BTreeMap;
 
 /// Terms that are kept for each shard. They also fence the leaders of all earlier terms.
 const TERMS_MAX: usize = 16;
 
 /// Nanoseconds by which the clock of a shard's log may be ahead of the one that dates its events.
 const CLOCK_TOLERANCE: Time = 10_000_000_000;
-
-/// By term, the last index of the shard's log when its leader began.
-pub(crate) type TermStarts = BTreeMap<u64, u64>;
 
 impl Catalog {
     /// Whether every leader records its term, and events carry theirs.

@@ -1,14 +1,15 @@
 //! Users of the API, and the key that signs the tokens of subscriptions.
 
-use crate::sessions::EndedSessions;
+pub(crate) mod sessions;
+
+use crate::maxima::{USERS_MAX};
+use crate::users::sessions::EndedSessions;
 use crate::{Outcome, Rejection};
 use alert_types::{Table, TrackedValue};
 use model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-pub const USERS_MAX: usize = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
