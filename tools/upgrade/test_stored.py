@@ -65,7 +65,7 @@ class StoredDirectories(unittest.TestCase):
             server = installation.servers[0]
             tree = server.call("GET", "/alerts/routes").json()["config"]
             tree["route"]["repeat_interval"] = "1s"
-            server.call("PUT", "/alerts/routes", {"config": tree | {"default_urgency": "level"}})
+            server.call("PUT", "/alerts/routes", {"config": tree})
             wait_until("a notification is repeated", lambda: any("urgent_failure" in key for key in installation.incidents()))
             report = "\n".join(installation.compare(installation.manifest["stages"][0], "incidents"))
             self.assertRegex(report, r"queued_failure.*: \[\], expected \['firing")

@@ -9,7 +9,6 @@ use crate::session::Failure;
 use config::load_dir::Kind;
 use glob::Pattern;
 use reqwest::StatusCode;
-use routing::Routes;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -63,7 +62,6 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
     let script = text("script");
     let template = text("template-id");
     let error = text("error");
-    let urgency = text("default-urgency");
     let is_outdated = shown.get("outdated") == Some(&json!(true));
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
 
@@ -92,7 +90,7 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
     shown.retain(|name, _| names.contains(&name.as_str()));
 
     if let Some(Value::Object(config)) = shown.remove("config") {
-        shown = with_urgency(config, &urgency);
+        shown = config;
     }
 
     let found = Definition::new(kind, id.to_owned(), String::new(), shown);
@@ -108,15 +106,6 @@ pub fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Defini
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
     Definition { path, failure: if is_stopped { error } else { String::new() }, is_outdated, ..found }
-}
-
-/// States a default urgency other than Alertmanager's, which a stored tree may have without the key.
-fn with_urgency(mut tree: Map<String, Value>, urgency: &str) -> Map<String, Value> {
-    if urgency == "level" {
-        let position = tree.keys().position(|key| key == Routes::URGENCY_KEY).unwrap_or(0);
-        tree.shift_insert(position, Routes::URGENCY_KEY.to_owned(), json!(urgency));
-    }
-    tree
 }
 
 /// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN`, `handlers/TOPIC/PATTERN`,

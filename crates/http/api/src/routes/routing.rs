@@ -6,6 +6,7 @@ use crate::reply::Reply;
 use alert_types::notification::Urgency;
 use api_types::{AppliedRoutes, BASE, NewRoutingTree, RoutingTree};
 use http::StatusCode;
+use routing::Routes;
 use serde_json::Value;
 
 /// GET /alerts/routes
@@ -14,17 +15,20 @@ pub async fn show(call: Call) -> Reply {
         let catalog = call.server.engine.catalog();
         (catalog.routes().cloned(), catalog.alerting().urgency)
     };
-    let urgency = match urgency {
+    let urgency_name = match urgency {
         Urgency::Alertmanager => "alertmanager",
         Urgency::Level => "level",
     };
 
     match routes.map(|routes| routing::secrets::hidden(&routes.document)) {
-        Some(Value::Object(config)) => Reply::object(RoutingTree {
-            link: link("self", &format!("{BASE}/alerts/routes")),
-            config,
-            default_urgency: urgency.to_owned(),
-        }),
+        Some(Value::Object(mut config)) => {
+            // A stored tree may have this urgency without the key. Sending it back must keep the urgency.
+            if urgency == Urgency::Level && !config.contains_key(Routes::URGENCY_KEY) {
+                config.shift_insert(0, Routes::URGENCY_KEY.to_owned(), urgency_name.into());
+            }
+            let link = link("self", &format!("{BASE}/alerts/routes"));
+            Reply::object(RoutingTree { link, config, default_urgency: urgency_name.to_owned() })
+        }
         _ => Reply::error(StatusCode::NOT_FOUND, "there is no routing tree"),
     }
 }
