@@ -29,6 +29,8 @@ QUICK_SCENARIOS = {
     "kill -9 while routed alerts fire": "routing_across_kills",
     "writers on both sides of a partition": "apart_data_on_both_sides",
 }
+# `make test` runs these, and `make test-integration` the other quick ones.
+BASIC_SCENARIOS = ["alone_killed_and_stopped", "kill_shard_leader", "apart_two_of_three_die"]
 
 
 class Suite(Enum):
@@ -118,8 +120,10 @@ RULES = [
     *(Rule(pattern, Suite.BASIC) for pattern in SELF_CONTAINED_TESTS),
     *(Rule(pattern, Suite.INTEGRATION) for patterns in INTEGRATION_TESTS.values() for pattern in patterns),
     # Their members and writers run on real timers. Beside other programs, that load leaves little CPU for progress.
-    *(Rule(f"cluster-tests/scenarios::{name}", Suite.BASIC, exclusive=True) for name in QUICK_SCENARIOS.values()),
-    # It keeps every core busy, and would starve the programs that run on real timers.
+    *(Rule(f"cluster-tests/scenarios::{name}", Suite.BASIC, exclusive=True) for name in BASIC_SCENARIOS),
+    *(Rule(f"cluster-tests/scenarios::{name}", Suite.INTEGRATION, exclusive=True) for name in QUICK_SCENARIOS.values()),
+    # The simulation keeps every core busy, and would starve the programs that run on real timers. Its seeds take longest.
+    Rule("engine/simulation::*::a_cluster_with_faults_*", Suite.INTEGRATION, exclusive=True),
     Rule("engine/simulation::*", Suite.BASIC, exclusive=True),
     Rule("cluster-tests/scenarios::*", Suite.LONG),
     # These start a Docker engine, which changes the network devices and firewall rules of the machine.
