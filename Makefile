@@ -1,6 +1,6 @@
 # make run           start the demo: a server, a task, this machine's CPU and memory, alerts
 # make test          the tests that need no other programs; TESTS="alerting/ wipe" builds and runs tests by name
-# make test-integration   the tests that need InfluxDB, Prometheus, Chromium and others, which it installs
+# make test-integration   the tests that need InfluxDB, Prometheus, Chromium and others, which it installs; seeds and more scenarios
 # make test-all      both, and all cluster scenarios and the Docker, HAProxy, Kubernetes and AWS tests
 # make stress        repeat the tests that use sockets, threads or clocks beside a CPU load: ROUNDS=20 TESTS=api/
 # make upgrade-test  a rolling upgrade from the last release, under load

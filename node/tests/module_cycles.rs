@@ -9,8 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use test_support::checkout::{package_directories, package_directory};
 
 /// The crates whose modules still form cycles. The test checks all others in `crates/`.
-const WITH_CYCLES: [&str; 6] =
-    ["config", "lambda", "model", "offline", "template", "tick"];
+const WITH_CYCLES: [&str; 6] = ["config", "lambda", "model", "offline", "template", "tick"];
 
 /// The segments of a path. The path of a module is relative to the crate root.
 type Segments = Vec<String>;

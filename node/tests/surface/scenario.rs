@@ -19,7 +19,7 @@ const UNREACHABLE: [&str; 5] = [
     "POST /kapacitor/v1/cluster/members",
     // Needs a lost shard.
     "POST /kapacitor/v1/cluster/shards/recover",
-    // These two describe the routes.
+    // The responses of these two are descriptions of the API itself.
     "GET /kapacitor/v1/openapi.json",
     "GET /kapacitor/v1/:routes",
 ];

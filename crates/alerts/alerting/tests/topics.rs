@@ -131,7 +131,9 @@ fn with_definition(is_converted: bool, command: &Command) -> Member {
     let mut member = Member::default();
     let facts = member.catalog.alerting_mut();
     match command {
-        Command::PutSilence { silence, .. } if is_converted => facts.holds.silences.load(silence.clone(), false),
+        Command::PutSilence { silence, .. } if is_converted => {
+            facts.holds.silences.load(silence.clone(), false)
+        }
         Command::SetRoutes { json: Some(json), .. } if is_converted => {
             facts.install_tree(Some(Tree::new(compile_routes(json), false)));
         }
@@ -164,8 +166,9 @@ fn new_silences_see_the_labels_of_notifications_and_stored_ones_match_as_before(
         let mut silence = silence(matcher, 0, 1000);
         silence.matchers.push("host=x".into());
         let command = Command::PutSilence { silence, now: 0 };
-        let is_held =
-            |is_converted| with_definition(is_converted, &command).catalog.alerting().explain("e", 10)[0].hold.is_some();
+        let is_held = |is_converted| {
+            with_definition(is_converted, &command).catalog.alerting().explain("e", 10)[0].hold.is_some()
+        };
         assert_eq!([true, false].map(is_held), expected, "{matcher}");
     }
 }
@@ -178,7 +181,8 @@ fn new_routes_match_the_task_which_enters_no_notification() {
     });
 
     for (is_converted, receiver) in [(true, "all"), (false, "own")] {
-        let mut member = with_definition(is_converted, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
+        let mut member =
+            with_definition(is_converted, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
         let mut owner = Owner::new(1);
         owner.plan(&mut member, 100);
         let group = owner.deliveries(&member).remove(0).group.unwrap();

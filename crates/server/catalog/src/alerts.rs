@@ -109,7 +109,9 @@ impl Catalog {
             Command::GiveUp { id, reason, error } => {
                 return dropped(state.drop_delivery(*id, *reason, Some(error)));
             }
-            Command::MergeIsolation { member, fork, reports, now } => state.merge(*member, *fork, reports, *now),
+            Command::MergeIsolation { member, fork, reports, now } => {
+                state.merge(*member, *fork, reports, *now)
+            }
             Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 
             Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,

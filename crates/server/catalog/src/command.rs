@@ -2,7 +2,10 @@
 //! the variants named `Unused` keep the numbers of those after them.
 
 use crate::version::SUPPORTED;
-use crate::{Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus, OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch, codec};
+use crate::{
+    Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus,
+    OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch, codec,
+};
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::record::SelectedAlert;
 use alerting::rejoin::Report;
@@ -604,7 +607,11 @@ impl Command {
     /// Fails for a command that this build must not apply.
     pub fn decode(bytes: &[u8]) -> Result<Command, Error> {
         match codec::decode("a command", bytes)? {
-            Command::RaiseVersion { version } | Command::ReplaceCatalog { version: Some(version), .. } if version > SUPPORTED => Err(Error::ClusterVersion(version)),
+            Command::RaiseVersion { version } | Command::ReplaceCatalog { version: Some(version), .. }
+                if version > SUPPORTED =>
+            {
+                Err(Error::ClusterVersion(version))
+            }
             command => Ok(command),
         }
     }

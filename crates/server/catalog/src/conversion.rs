@@ -50,8 +50,9 @@ impl Catalog {
 
         self.members().try_for_each(|member| check_support(member, version))?;
         let entries = codec::decode::<Vec<(Vec<u8>, Vec<u8>)>>("a catalog", &self.replacement);
-        let mut converted =
-            entries.and_then(Catalog::load).map_err(|error| Rejection::UnreadableConversion(error.to_string()))?;
+        let mut converted = entries
+            .and_then(Catalog::load)
+            .map_err(|error| Rejection::UnreadableConversion(error.to_string()))?;
         converted.set_version(version);
         converted.advance(self.applied);
         self.replace(converted);
@@ -79,7 +80,12 @@ mod tests {
         let (first, last) = bytes.split_at(bytes.len() / 2);
         [
             Command::ReplaceCatalog { after, is_first: true, bytes: first.to_vec(), version: None },
-            Command::ReplaceCatalog { after: after + 1, is_first: false, bytes: last.to_vec(), version: Some(SUPPORTED) },
+            Command::ReplaceCatalog {
+                after: after + 1,
+                is_first: false,
+                bytes: last.to_vec(),
+                version: Some(SUPPORTED),
+            },
         ]
     }
 

@@ -1,8 +1,8 @@
 //! Read access to the catalog's definitions and membership.
 
 use crate::key::Key;
-use crate::users::sessions::ENDED_MAX;
 use crate::tables::Tables;
+use crate::users::sessions::ENDED_MAX;
 use crate::{
     Catalog, Cluster, ConfigOverrides, FluxRuns, FluxTask, LoadDir, Member, MemberId, Recording, Removed,
     Replay, Run, ShardPlace, Task, Template, User,

@@ -2,7 +2,7 @@
 
 pub(crate) mod sessions;
 
-use crate::maxima::{USERS_MAX};
+use crate::maxima::USERS_MAX;
 use crate::users::sessions::EndedSessions;
 use crate::{Outcome, Rejection};
 use alert_types::{Table, TrackedValue};

@@ -21,5 +21,7 @@ pub fn advertise(release: &str) -> String {
 /// Splits an advertised version into the release and the newest cluster version that it supports.
 pub fn split(advertised: &str) -> (&str, u32) {
     let parts = advertised.rsplit_once(SEPARATOR);
-    parts.and_then(|(release, number)| Some((release, number.parse().ok()?))).unwrap_or((advertised, UNADVERTISED))
+    parts
+        .and_then(|(release, number)| Some((release, number.parse().ok()?)))
+        .unwrap_or((advertised, UNADVERTISED))
 }

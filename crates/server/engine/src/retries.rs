@@ -106,8 +106,8 @@ impl Retries {
         self.host.spawn_on(&self.runtime, async move {
             sleep(ANNOUNCE_DELAY).await;
             let digests = std::mem::take(&mut *retries.unannounced.lock());
-                let member = retries.host.replicated.me;
-                retries.membership.call_all(&AnnounceWrites { member, digests }).await;
+            let member = retries.host.replicated.me;
+            retries.membership.call_all(&AnnounceWrites { member, digests }).await;
         });
     }
 

@@ -3,10 +3,10 @@
 use crate::calls::Calls;
 use crate::catalog_store::{CatalogStore, SAVE_INTERVAL, confirm_conversion, load_catalog};
 use crate::clustered::{Member, is_clustered, member_id};
-use crate::leases::Leases;
 use crate::configuration::Configuration;
 use crate::error::Error;
 use crate::host::{Host, queries, runs};
+use crate::leases::Leases;
 use crate::membership::Membership;
 use crate::options::{self, ClusterOptions, IsolatedOptions, Options};
 use crate::publisher;

@@ -11,7 +11,8 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // The format of a data directory follows the cluster version.
-const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::OLDEST == store::format::INITIAL);
+const _: () =
+    assert!(SUPPORTED == store::format::NEWEST && catalog::version::OLDEST == store::format::INITIAL);
 
 pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
     let current = host.catalog().version();

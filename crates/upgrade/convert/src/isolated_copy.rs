@@ -85,6 +85,7 @@ fn levels_after_outbox(facts: &Facts) -> Levels {
 
 /// An alert's entries in the log, for the handlers that deliver to a receiver.
 fn receivers(facts: &Facts, topic: &Name, id: &Name) -> Vec<GroupKey> {
-    let delivering = facts.topics.handlers(topic).iter().filter(|handler| matches!(handler.role, Role::Deliver));
+    let delivering =
+        facts.topics.handlers(topic).iter().filter(|handler| matches!(handler.role, Role::Deliver));
     delivering.filter_map(|handler| facts.log.key(topic, &handler.spec.id, id)).collect()
 }

@@ -48,7 +48,8 @@ fn assume_deliveries(records: &mut Records, outbox: &Outbox) {
             let known = unsettled.map_or(state.level, |unsettled| unsettled.known.default);
 
             for handler in &receivers {
-                let level = outbox.pending(name, handler, id).next().map_or(known, |first| first.previous_level);
+                let level =
+                    outbox.pending(name, handler, id).next().map_or(known, |first| first.previous_level);
                 if level != Level::Ok {
                     let sent = Sent::assumed(handler.clone(), level, Time::MIN);
                     topic.sent.entry(id.clone()).or_default().push(sent);

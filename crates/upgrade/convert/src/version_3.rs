@@ -58,7 +58,9 @@ fn convert_escalation_timers(facts: &mut Facts) {
     let timers: Vec<_> = deliveries.filter(|delivery| *delivery.handler.kind == *ESCALATE).collect();
     for timer in timers {
         facts.outbox.remove(timer.id);
-        if let Some(key) = facts.log.key(&timer.topic, &timer.handler.id, &timer.event.state.id.as_str().into()) {
+        if let Some(key) =
+            facts.log.key(&timer.topic, &timer.handler.id, &timer.event.state.id.as_str().into())
+        {
             facts.log.edit(&key, |entry| {
                 entry.has = KnownLevel::Level(Level::Ok);
                 entry.since = Some(timer.created);

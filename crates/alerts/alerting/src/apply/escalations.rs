@@ -64,30 +64,29 @@ impl Facts {
         let task = &step.event.task;
         let level = step.event.state.level;
 
-            let level_in = |topic| self.topics.alert(topic, step.id, task).map(Alert::level);
-            let before = self.topics.alert(step.topic, step.id, task);
-            let keeps_acknowledgement =
-                before.is_some_and(|before| before.ack.is_some() && before.level() > level);
+        let level_in = |topic| self.topics.alert(topic, step.id, task).map(Alert::level);
+        let before = self.topics.alert(step.topic, step.id, task);
+        let keeps_acknowledgement =
+            before.is_some_and(|before| before.ack.is_some() && before.level() > level);
 
-            if level_in(&escalate.topic) == Some(level)
-                && level_in(step.topic) != Some(level)
-                && !keeps_acknowledgement
-            {
-                let copies = topics.map(|topic| SelectedAlert {
-                    topic,
-                    id: step.id.clone(),
-                    task: Some(task.clone()),
-                    level,
-                });
-                self.unacknowledge_selected(&Vec::from_iter(copies), self.clock);
-            }
+        if level_in(&escalate.topic) == Some(level)
+            && level_in(step.topic) != Some(level)
+            && !keeps_acknowledgement
+        {
+            let copies = topics.map(|topic| SelectedAlert {
+                topic,
+                id: step.id.clone(),
+                task: Some(task.clone()),
+                level,
+            });
+            self.unacknowledge_selected(&Vec::from_iter(copies), self.clock);
+        }
     }
 
     /// Whether an event's alert has a firing copy. The copy of another task's alert ends only with that alert.
     pub(super) fn is_escalated(&self, escalate: &Escalate, step: &Step<'_>) -> bool {
-        let is_of_other = |copy: &Alert| {
-            copy.source.task != step.event.task && self.has_firing_original(copy)
-        };
+        let is_of_other =
+            |copy: &Alert| copy.source.task != step.event.task && self.has_firing_original(copy);
         self.topics
             .with_id(&escalate.topic, step.id)
             .iter()

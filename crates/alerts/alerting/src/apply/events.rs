@@ -253,7 +253,7 @@ impl Facts {
         alert.withheld = step.hold.clone().map(Box::new);
 
         // Only now, so that handlers get each change of level.
-            self.follow_acknowledgement(&topic, &mut alert);
+        self.follow_acknowledgement(&topic, &mut alert);
 
         if allocation.is_refused {
             self.leave_unlisted(&step, &alert);
@@ -347,11 +347,10 @@ impl Facts {
 
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
-                alert.remember_recovery(before);
+            alert.remember_recovery(before);
 
             // While the server's clock is behind the sender's, a manual recovery has the time of the alert itself.
-            let follows_own_end =
-                before.origin == Origin::Ended && event.state.time == before.state.time;
+            let follows_own_end = before.origin == Origin::Ended && event.state.time == before.state.time;
             let repeats_time = event.identity.shard == NO_SHARD
                 && event.via.is_empty()
                 && (event.state.time < before.state.time || follows_own_end);

@@ -61,7 +61,7 @@ impl Facts {
         let handlers = topics.iter().flat_map(|topic| notified(topic).map(|id| (topic.topic.clone(), id)));
         let number = self.history.iter().next().map_or(0, |(number, _)| number);
         self.history.put_cause(number, Cause::of(event, handlers.collect()));
-            self.begin_notes(number, alert, topics);
+        self.begin_notes(number, alert, topics);
     }
 
     /// Notes that a handler got a level some time after it changed.

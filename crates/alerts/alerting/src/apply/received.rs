@@ -66,7 +66,7 @@ impl Facts {
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }
 
-            self.clock = context.now;
+        self.clock = context.now;
         Ok(published)
     }
 

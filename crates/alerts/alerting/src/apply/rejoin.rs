@@ -262,7 +262,8 @@ impl Facts {
         let concurrent = self.concurrent(key, &theirs, fork);
 
         // A receiver that deduplicates drops the second copy of an event, even if another level has arrived in between.
-        let sides_differ = concurrent.is_some_and(|ours| ours.level != theirs.level || ours.time == theirs.time);
+        let sides_differ =
+            concurrent.is_some_and(|ours| ours.level != theirs.level || ours.time == theirs.time);
 
         // If events went back in time, a key may have been used twice. Each side has grouped only the alerts that it saw.
         let is_uncertain = sides_differ
@@ -303,13 +304,7 @@ impl Facts {
         });
     }
 
-    fn merge_group(
-        &mut self,
-        key: &GroupKey,
-        reported: &LogEntry,
-        theirs: LastDelivery,
-        fork: u64,
-    ) {
+    fn merge_group(&mut self, key: &GroupKey, reported: &LogEntry, theirs: LastDelivery, fork: u64) {
         let Some(mut listing) =
             reported.listing.clone().filter(|_| self.subscription(key.receiver).is_some())
         else {

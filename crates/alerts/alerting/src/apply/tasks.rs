@@ -144,9 +144,9 @@ impl Facts {
             });
         }
 
-            self.rename_listed(from, to);
-            self.history.rename_task(from, to);
-            self.tallies.end_rule(from, Some(to));
+        self.rename_listed(from, to);
+        self.history.rename_task(from, to);
+        self.tallies.end_rule(from, Some(to));
 
         self.resets.rename_task(from, to);
         self.set_task_state(from, TaskState::Deleted);

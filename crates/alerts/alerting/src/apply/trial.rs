@@ -42,9 +42,8 @@ impl Facts {
         }
 
         let of_prometheus = shown.iter().filter(|(topic, _)| **topic == *prometheus_rules::TOPIC);
-        let firing_since: BTreeMap<&str, Time> = of_prometheus
-            .map(|(_, state)| (state.id.as_str(), state.time))
-            .collect();
+        let firing_since: BTreeMap<&str, Time> =
+            of_prometheus.map(|(_, state)| (state.id.as_str(), state.time)).collect();
 
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };

@@ -76,12 +76,7 @@ impl Owner {
 
     /// The planned deliveries, then the queued ones.
     pub fn deliveries(&self, member: &Member) -> Vec<Delivery> {
-        self.submitted
-            .pending
-            .values()
-            .cloned()
-            .chain(member.catalog.deliveries())
-            .collect()
+        self.submitted.pending.values().cloned().chain(member.catalog.deliveries()).collect()
     }
 
     pub fn delivered(&mut self, member: &mut Member, id: DeliveryId, now: i64) {

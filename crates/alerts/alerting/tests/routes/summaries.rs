@@ -49,22 +49,22 @@ fn a_routed_summary_stops_reminding_with_its_task() {
 /// The alerts' records cannot provide this, so a grouping `aggregate` needs the event queue.
 #[test]
 fn a_summary_has_the_data_of_every_event() {
-        let mut story = Story::default();
-        let grouping = json!({ "by": ["dc"], "interval": "10s", "topic": "groups" });
-        for (topic, kind, options) in [("cpu", "aggregate", grouping), ("groups", "post", json!({}))] {
-            let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
-            story.apply(Command::DefineHandler { topic: topic.into(), handler });
-        }
+    let mut story = Story::default();
+    let grouping = json!({ "by": ["dc"], "interval": "10s", "topic": "groups" });
+    for (topic, kind, options) in [("cpu", "aggregate", grouping), ("groups", "post", json!({}))] {
+        let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
+        story.apply(Command::DefineHandler { topic: topic.into(), handler });
+    }
 
-        for level in [Warning, Critical, Ok] {
-            story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
-        }
+    for level in [Warning, Critical, Ok] {
+        story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
+    }
 
-        let now = 20 * SECOND;
-        story.owner.plan(&mut story.member, now);
+    let now = 20 * SECOND;
+    story.owner.plan(&mut story.member, now);
 
-        let summary = story.member.catalog.deliveries().next().unwrap().event;
-        assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
+    let summary = story.member.catalog.deliveries().next().unwrap().event;
+    assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
 }
 
 #[test]

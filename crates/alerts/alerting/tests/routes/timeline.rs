@@ -1,10 +1,10 @@
 //! What the history notes and counts of each change.
 
-use catalog::key::Key;
 use super::*;
 use alert_types::notes::{Fact, HoldReason};
 use alert_types::tally::Counts;
 use alerting::record::SelectedAlert;
+use catalog::key::Key;
 
 impl Story {
     /// The changes of an alert, each with its notes: `CRITICAL: 0 routed, 30 delivered x2`.

@@ -101,7 +101,9 @@ fn wrong_notifications_break_each_property() {
             let key = format!("{}-recovery", sent.key);
             vec![sent.clone(), Notification { key, firing: Default::default(), resolved, ..sent }]
         }),
-        (Property::Duplicate, |sent| vec![sent.clone(), Notification { key: format!("{}-copy", sent.key), ..sent }]),
+        (Property::Duplicate, |sent| {
+            vec![sent.clone(), Notification { key: format!("{}-copy", sent.key), ..sent }]
+        }),
     ];
 
     let steps = [Step::Level((0, 0), 3), Step::Wait(6), Step::Level((0, 0), 0), Step::Wait(18)];

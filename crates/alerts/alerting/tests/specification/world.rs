@@ -354,7 +354,7 @@ impl World {
             }
         }
 
-            self.apply(Command::EndOrphans { orphans, now: self.now(), limits: limits() });
+        self.apply(Command::EndOrphans { orphans, now: self.now(), limits: limits() });
 
         for id in self.model.alerts.keys().filter(|(of, _)| *of == rule).copied().collect::<Vec<_>>() {
             self.model.set_level(id, 0);

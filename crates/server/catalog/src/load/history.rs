@@ -47,7 +47,8 @@ impl Catalog {
     }
 
     pub(super) fn notes_in(&self, block: u64) -> Option<Vec<u8>> {
-        let notes = numbers_of(block).filter_map(|number| Some((number, self.alerting.history.notes(number)?)));
+        let notes =
+            numbers_of(block).filter_map(|number| Some((number, self.alerting.history.notes(number)?)));
         super::filled(&Vec::from_iter(notes))
     }
 

@@ -56,7 +56,8 @@ impl Member {
         }
 
         let own = (self.converted_index(), self.me());
-        let others: Vec<_> = self.catalog().members().map(|member| member.id).filter(|id| *id != self.me()).collect();
+        let others: Vec<_> =
+            self.catalog().members().map(|member| member.id).filter(|id| *id != self.me()).collect();
         for id in others {
             match self.membership().call(id, &GetConvertedIndex, CALL_TIMEOUT).await {
                 Ok(index) if (index, id) < own => {}
@@ -77,7 +78,8 @@ impl Member {
         let count = parts.len();
         for (number, part) in (1..).zip(parts) {
             let version = (number == count).then_some(SUPPORTED);
-            let command = Command::ReplaceCatalog { after, is_first: number == 1, bytes: part.to_vec(), version };
+            let command =
+                Command::ReplaceCatalog { after, is_first: number == 1, bytes: part.to_vec(), version };
             after = self.change(&command).await?.index;
         }
         Ok(())

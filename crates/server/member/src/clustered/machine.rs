@@ -172,8 +172,8 @@ impl SnapshotSource for CatalogSource {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use catalog::{Catalog, Command};
     use catalog::version::{OLDEST, SUPPORTED};
+    use catalog::{Catalog, Command};
     use cluster::raft::EntryId;
     use handler::{Deliverer, Handlers};
     use store::DataDir;

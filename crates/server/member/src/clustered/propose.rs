@@ -95,7 +95,8 @@ impl Member {
         };
         // An outdated cluster may still return to a build that cannot decompress.
         let plain = command.encode();
-        let body = Bytes::from(if self.catalog().is_outdated() { plain } else { catalog::codec::compress(plain) });
+        let body =
+            Bytes::from(if self.catalog().is_outdated() { plain } else { catalog::codec::compress(plain) });
         if leader == self.me() {
             return self.propose_here(leader, body).await;
         }

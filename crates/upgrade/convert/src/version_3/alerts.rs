@@ -30,7 +30,15 @@ pub(super) fn convert(records: &Records, tasks: &BTreeSet<Name>, keys: &[EventKe
     let mut alerts = Vec::new();
     for key @ (name, id) in keys {
         if let Some(topic) = records.topics.get(name) {
-            alerts.push(OldAlert { records, tasks, key, name, id, topic, unsettled: records.unsettled.get(key) });
+            alerts.push(OldAlert {
+                records,
+                tasks,
+                key,
+                name,
+                id,
+                topic,
+                unsettled: records.unsettled.get(key),
+            });
         }
     }
 
@@ -140,7 +148,8 @@ impl<'a> OldAlert<'a> {
     /// A whole event of the alert: the one that waits for its receivers, or for an escalation.
     fn kept_event(&self, facts: &Facts) -> Option<Arc<Event>> {
         let handlers = facts.topics.handlers(self.name).iter();
-        let mut queued = handlers.flat_map(|handler| facts.outbox.pending(self.name, &handler.spec.id, self.id));
+        let mut queued =
+            handlers.flat_map(|handler| facts.outbox.pending(self.name, &handler.spec.id, self.id));
         let timer = queued.find(|delivery| *delivery.handler.kind == *ESCALATE);
         self.unsettled.and_then(|unsettled| unsettled.event.clone()).or(timer.map(|timer| timer.event))
     }
@@ -151,9 +160,12 @@ impl<'a> OldAlert<'a> {
         let cause = number.and_then(|number| facts.history.cause(number));
         let fields: serde_json::Map<_, _> =
             cause.and_then(|cause| serde_json::from_str(&cause.fields).ok()).unwrap_or_default();
-        let strings = fields.iter().filter_map(|(name, value)| Some((name.as_str().into(), Value::str(value.as_str()?))));
+        let strings = fields
+            .iter()
+            .filter_map(|(name, value)| Some((name.as_str().into(), Value::str(value.as_str()?))));
 
-        let mut event = received::event(state.clone(), state.level, self.topic.tags_of(self.id), strings.collect());
+        let mut event =
+            received::event(state.clone(), state.level, self.topic.tags_of(self.id), strings.collect());
         event.topics = vec![self.name.clone()];
         if let Some(change) = number.and_then(|number| facts.history.get(number)) {
             // The node's own topics come first: an anonymous one, and a named one.
@@ -207,7 +219,8 @@ impl<'a> OldAlert<'a> {
         };
 
         // A group that has not been flushed keeps the start of its wait.
-        let groups = routed.memberships.iter().filter_map(|membership| self.records.groups.get(&membership.group));
+        let groups =
+            routed.memberships.iter().filter_map(|membership| self.records.groups.get(&membership.group));
         let waiting = groups.filter(|group| !group.was_flushed);
         let since = waiting.map(|group| group.due.saturating_sub(group.timing.wait)).min();
 
@@ -221,8 +234,10 @@ impl<'a> OldAlert<'a> {
 
     fn is_about_to_be_routed(&self, facts: &Facts, event: &Event) -> bool {
         let is_due = self.unsettled.is_some_and(|unsettled| unsettled.wakes.contains(&Wake::NOW));
-        let mut routes = facts.topics.handlers(self.name).iter().filter(|handler| matches!(handler.role, Role::Route));
-        is_due && routes.any(|handler| handler.matches(event, event.state.level, event.state.time) == Ok(true))
+        let mut routes =
+            facts.topics.handlers(self.name).iter().filter(|handler| matches!(handler.role, Role::Route));
+        is_due
+            && routes.any(|handler| handler.matches(event, event.state.level, event.state.time) == Ok(true))
     }
 }
 

@@ -37,7 +37,9 @@ struct OldGroup<'a> {
 
 /// `keys` has the topic of each receiver with the key of each of its groups.
 pub(super) fn convert(records: &Records, keys: &[EventKey], facts: &mut Facts) {
-    let Some(default_timing) = facts.tree.as_ref().map(|tree| tree.routes.root.timing.clone()) else { return };
+    let Some(default_timing) = facts.tree.as_ref().map(|tree| tree.routes.root.timing.clone()) else {
+        return;
+    };
     let members = members_by_group(records);
 
     for (name, key) in keys {
@@ -47,7 +49,8 @@ pub(super) fn convert(records: &Records, keys: &[EventKey], facts: &mut Facts) {
         let members = members.get(&id).map_or_default(Vec::as_slice);
 
         let open = members.iter().filter(|member| member.membership.open);
-        let open = open.map(|member| listed(facts, member.key, &member.routed.alert, member.membership.listed));
+        let open =
+            open.map(|member| listed(facts, member.key, &member.routed.alert, member.membership.listed));
         let changed = stored
             .filter(|group| group.was_flushed && members.iter().any(|member| is_news(facts, group, member)));
         let group = OldGroup {
@@ -85,14 +88,25 @@ fn is_news(facts: &Facts, group: &Group, member: &Member<'_>) -> bool {
 
     let (topic, id) = member.key;
     let Some(alert) = facts.topics.latest(topic, id) else { return false };
-    let inhibiting_rule = facts.tree_of(topic, alert).and_then(|tree| facts.groups.inhibiting(tree, alert, |_| true));
+    let inhibiting_rule =
+        facts.tree_of(topic, alert).and_then(|tree| facts.groups.inhibiting(tree, alert, |_| true));
     facts.topic_hold(topic, alert, group.due).is_none() && inhibiting_rule.is_none()
 }
 
-fn listed(facts: &Facts, (topic, id): &EventKey, alert: &RoutedAlert, is_confirmed: bool) -> (u64, ListedAlert) {
+fn listed(
+    facts: &Facts,
+    (topic, id): &EventKey,
+    alert: &RoutedAlert,
+    is_confirmed: bool,
+) -> (u64, ListedAlert) {
     let task = facts.topics.latest(topic, id).map_or_default(|record| record.source.task.clone());
     let key = AlertKey { topic: topic.clone(), id: id.clone(), task };
-    let listed = ListedAlert { key, alert: RoutedAlert { ends: None, ..alert.clone() }, recoverable: true, is_confirmed };
+    let listed = ListedAlert {
+        key,
+        alert: RoutedAlert { ends: None, ..alert.clone() },
+        recoverable: true,
+        is_confirmed,
+    };
     (fingerprint(id, &alert.labels), listed)
 }
 

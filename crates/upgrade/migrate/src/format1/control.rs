@@ -109,5 +109,4 @@ mod tests {
         assert_matches!(converted(delete_handler), Command::DeleteHandler { id, now: 7, .. } if &*id == "h");
         assert!(command(&[ENCODING, 19]).is_err());
     }
-
 }

@@ -31,7 +31,9 @@ type Proposal = (u8, Vec<u8>);
 
 impl Migration<'_> {
     pub(super) fn convert_control_log(&self) -> Result<(), Cause> {
-        self.convert_raft_log(0, "the log of the catalog".to_owned(), |kind, old| Ok((kind, control::command(old)?)))
+        self.convert_raft_log(0, "the log of the catalog".to_owned(), |kind, old| {
+            Ok((kind, control::command(old)?))
+        })
     }
 
     /// Applies the starts and stops in the log to `running`.
