@@ -54,7 +54,7 @@ fn exchange(input: &str) -> (Option<i32>, String) {
     server.arg("lsp").stdin(File::open(dir.path().join("input")).expect("it is there"));
     let ended = server.output().expect("it runs");
     let written = [ended.stdout, ended.stderr].concat();
-    (ended.status.code(), String::from_utf8_lossy(&written).into_owned())
+    (ended.status.code(), String::from_utf8_lossy_owned(written))
 }
 
 #[test]

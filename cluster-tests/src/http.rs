@@ -138,7 +138,7 @@ fn read_headers(stream: &mut TcpStream) -> std::io::Result<String> {
         }
         headers.push(byte[0]);
     }
-    Ok(String::from_utf8_lossy(&headers).into_owned())
+    Ok(String::from_utf8_lossy_owned(headers))
 }
 
 fn open(to: SocketAddr, limit: Duration) -> std::io::Result<TcpStream> {

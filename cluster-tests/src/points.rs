@@ -55,7 +55,7 @@ mod tests {
                     _ => 2,
                 })
                 .collect();
-            let changes = levels.windows(2).filter(|pair| pair[0] != pair[1]).count();
+            let changes = levels.array_windows().filter(|[before, after]| before != after).count();
             assert!((2..=10).contains(&changes), "host {host} changes {changes} times");
         }
     }

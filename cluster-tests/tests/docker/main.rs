@@ -137,7 +137,7 @@ fn no_alert_twice(mut alerts: Vec<String>) -> Outcome {
     }
 
     alerts.sort();
-    match alerts.windows(2).find(|pair| pair[0] == pair[1]) {
+    match alerts.array_windows().find(|[before, after]| before == after) {
         Some(pair) => Err(Failure::broken(format!("an alert came under two keys: {}", pair[0]))),
         None => Ok(()),
     }

@@ -313,8 +313,8 @@ fn unchunk(mut rest: &str) -> Option<String> {
 fn ended(output: Output) -> ProcessOutput {
     ProcessOutput {
         success: output.status.success(),
-        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+        stdout: String::from_utf8_lossy_owned(output.stdout),
+        stderr: String::from_utf8_lossy_owned(output.stderr),
     }
 }
 

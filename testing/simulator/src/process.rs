@@ -64,7 +64,7 @@ impl Test {
         child.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
         let begun = Instant::now();
         let ended = child.output().expect("the test binary starts");
-        let mut output = String::from_utf8_lossy(&ended.stderr).into_owned();
+        let mut output = String::from_utf8_lossy_owned(ended.stderr);
         let summary = output.rfind(SUMMARY).map(|start| output.split_off(start));
         let numbers =
             summary.iter().flat_map(|line| line.split_whitespace().filter_map(|word| word.parse().ok()));

@@ -79,7 +79,7 @@ fn exchange(
     stream.write_all(text.as_bytes())?;
     let mut response = Vec::new();
     stream.read_to_end(&mut response)?;
-    Ok(String::from_utf8_lossy(&response).into_owned())
+    Ok(String::from_utf8_lossy_owned(response))
 }
 
 /// The name is looked up each time: a container that comes back may have another address.

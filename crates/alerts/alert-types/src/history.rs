@@ -122,7 +122,7 @@ impl Cause {
         }
 
         json.push(b'}');
-        Cause { fields: String::from_utf8_lossy(&json).into_owned(), notified, is_acknowledged: false }
+        Cause { fields: String::from_utf8_lossy_owned(json), notified, is_acknowledged: false }
     }
 
     fn bytes(&self) -> usize {

@@ -18,7 +18,7 @@ async fn a_profile_names_what_runs() {
         assert_eq!(profile.header("Content-Type"), Some("application/octet-stream"));
         let mut bytes = Vec::new();
         GzDecoder::new(&*profile.body).read_to_end(&mut bytes).expect("gzip");
-        text = String::from_utf8_lossy(&bytes).into_owned();
+        text = String::from_utf8_lossy_owned(bytes);
         if text.contains("busy_for_a_second") {
             break;
         }

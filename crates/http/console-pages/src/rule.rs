@@ -61,7 +61,7 @@ pub(crate) fn state(state: State, count: Option<usize>) -> Html {
 pub fn groups(task: &str, groups: &Groups) -> Html {
     let total = groups.counts.iter().map(|(_, count)| count).sum::<usize>();
     let search = groups.query.get("q");
-    let has_titles = groups.shown.windows(2).any(|pair| pair[0].title != pair[1].title);
+    let has_titles = groups.shown.array_windows().any(|[before, after]| before.title != after.title);
     html! {
         div.heading {
             h2 { "Groups" }

@@ -113,5 +113,9 @@ fn refuse_duplicates(line: &[u8], tags: &[(Range<usize>, Range<usize>)]) -> Resu
     if !keys.is_sorted() {
         keys.sort_unstable();
     }
-    if keys.windows(2).any(|pair| pair[0] == pair[1]) { Err(Reason::DuplicateTags) } else { Ok(()) }
+    if keys.array_windows().any(|[before, after]| before == after) {
+        Err(Reason::DuplicateTags)
+    } else {
+        Ok(())
+    }
 }

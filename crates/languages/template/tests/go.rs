@@ -77,7 +77,7 @@ fn unquote(literal: &str) -> String {
         bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
     }
 
-    String::from_utf8_lossy(&bytes).into_owned()
+    String::from_utf8_lossy_owned(bytes)
 }
 
 fn outcome(result: Result<(), Error>, out: String) -> (&'static str, String) {

@@ -58,7 +58,7 @@ codes! {
 mod tests {
     #[test]
     fn codes_are_unique_and_explained() {
-        let ordered = super::ALL.windows(2).all(|pair| pair[0].0 < pair[1].0);
+        let ordered = super::ALL.array_windows().all(|[before, after]| before.0 < after.0);
         assert!(ordered, "codes must be distinct and in order");
         assert!(super::ALL.iter().all(|(_, meaning)| meaning.trim().ends_with('.')));
     }

@@ -81,7 +81,7 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
         ended(&member, task.id, run.id).await;
     }
     let times = influxdb.times();
-    assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "{times:?}");
+    assert!(times.array_windows().all(|[before, after]| *after == before + 1), "{times:?}");
     let first = influxdb.state().queries[0].clone();
     assert_eq!((first.query, &*first.authorization), (task.flux.clone(), "Token of the server"));
 
@@ -346,7 +346,10 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
 
     for number in 0..6 {
         let times = times(number);
-        assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "task {number}: {times:?}");
+        assert!(
+            times.array_windows().all(|[before, after]| *after == before + 1),
+            "task {number}: {times:?}"
+        );
     }
 
     // One of the three had some of the tasks.
@@ -364,7 +367,10 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
         times.sort_unstable();
         times.dedup();
         assert!(made - times.len() <= 1, "only the run that was interrupted is made again");
-        assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "task {number}: {times:?}");
+        assert!(
+            times.array_windows().all(|[before, after]| *after == before + 1),
+            "task {number}: {times:?}"
+        );
     }
 
     for member in members {

@@ -174,7 +174,7 @@ impl World for Watch<'_> {
                 let _ = GzDecoder::new(&**lines).read_to_end(&mut text);
                 let to = format!("{db}.{rp}");
                 let precision = Precision::parse(precision);
-                let lines = String::from_utf8_lossy(&text).into_owned();
+                let lines = String::from_utf8_lossy_owned(text);
                 self.happened(self.now, &call.node, TaskOutput::Written { to, precision, lines });
             }
             _ => {}

@@ -203,7 +203,7 @@ async fn a_group_of_one_accepts_proposals_in_order_also_after_a_restart() {
             id
         })
         .collect();
-    assert!(ids.windows(2).all(|pair| pair[0] < pair[1]));
+    assert!(ids.array_windows().all(|[before, after]| before < after));
     let all: Vec<Bytes> = (0..500).map(|number| Bytes::from(format!("p{number}"))).collect();
     assert_eq!(notes.proposals(), all);
     let last = ids.last().unwrap().index;

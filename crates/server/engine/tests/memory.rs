@@ -59,7 +59,7 @@ async fn tasks_that_come_and_go_leave_nothing() {
         .await;
         bytes.push(live(&member).await);
     }
-    let grown = bytes.windows(2).map(|two| two[1] - two[0]).min().expect("there are several");
+    let grown = bytes.array_windows().map(|[before, after]| after - before).min().expect("there are several");
     assert!(grown < ROUNDS as isize * 400, "{grown} bytes more after each {ROUNDS} rounds: {bytes:?}");
     assert_eq!(member.engine.catalog().topics().count(), 0);
     test_engine::until("the lanes to be gone", || member.engine.stats().lanes.is_empty()).await;

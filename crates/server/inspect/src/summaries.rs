@@ -110,7 +110,7 @@ pub fn is_silent(activity: &Activity, at: Time, latency: i64) -> bool {
     // The shortest of the last intervals, because a longer one may have been an outage.
     let starts: Vec<Time> =
         activity.periods().map(|period| period.start).filter(|start| *start <= at).take(4).collect();
-    let interval = starts.windows(2).map(|pair| pair[0] - pair[1]).min().unwrap_or(0);
+    let interval = starts.array_windows().map(|[before, after]| before - after).min().unwrap_or(0);
     silence > 2 * (interval - SILENCE_MIN)
 }
 

@@ -49,7 +49,7 @@ impl Effects {
             Ok(PostResponse { status, .. }) if (200..300).contains(&status) => (status, None),
             Ok(PostResponse { status, body }) => {
                 let why = if *capture {
-                    String::from_utf8_lossy(&body).into_owned()
+                    String::from_utf8_lossy_owned(body)
                 } else {
                     "unknown error, use .captureResponse() to capture the HTTP response".to_owned()
                 };

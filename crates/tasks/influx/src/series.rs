@@ -187,8 +187,8 @@ pub(crate) mod tests {
         cuts.extend([0, text.len()]);
         cuts.sort_unstable();
 
-        for piece in cuts.windows(2) {
-            let mut left = &text[piece[0]..piece[1]];
+        for &[start, end] in cuts.array_windows() {
+            let mut left = &text[start..end];
             while !left.is_empty() {
                 decoder.feed(&mut left, &mut series)?;
             }

@@ -159,7 +159,8 @@ mod tests {
             assert!(minutes[0] < 600 && points[0].1 == 50.0 && minutes.is_sorted(), "{points:?}");
             assert_eq!(points.last(), Some(&((end * 60 - 10) * SECOND, 95.0)));
 
-            let longest = minutes.windows(2).map(|pair| pair[1] - pair[0]).max().expect("samples");
+            let longest =
+                minutes.array_windows().map(|[before, after]| after - before).max().expect("samples");
             assert!(longest <= (end - minutes[0]) / 8, "the samples are spread evenly: {minutes:?}");
             assert_eq!(trace.thresholds().collect::<Vec<_>>(), [(Level::Critical, 90.0)]);
         }

@@ -116,7 +116,7 @@ fn check_duplicates(world: &World) -> Result<(), TestCaseError> {
             .filter(|delivery| world::receiver(delivery) == receiver && delivery.event.state.id == host)
             .count();
         prop_assert!(
-            levels.windows(2).filter(|two| two[0] == two[1]).count() <= replaced,
+            levels.array_windows().filter(|[before, after]| before == after).count() <= replaced,
             "{receiver} for {host}: {levels:?}"
         );
     }

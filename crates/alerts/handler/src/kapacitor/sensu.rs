@@ -159,7 +159,7 @@ impl Sensu {
         let mut response = Vec::new();
         let mut stream = stream.take(RESPONSE_BYTES_MAX);
         while response != b"ok" && stream.read_buf(&mut response).await? > 0 {}
-        Ok(String::from_utf8_lossy(&response).into_owned())
+        Ok(String::from_utf8_lossy_owned(response))
     }
 }
 

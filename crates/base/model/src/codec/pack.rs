@@ -87,7 +87,7 @@ pub(super) fn put_numbers(values: &[u32], out: &mut Vec<u8>) {
     }
 
     // Steps wrap, so a step down shows as a large one.
-    let step = values.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).max().unwrap_or(0);
+    let step = values.array_windows().map(|[before, after]| after.wrapping_sub(*before)).max().unwrap_or(0);
     if step <= 0xff {
         let first = values.first().copied().unwrap_or(0);
         let mut last = first;
@@ -126,7 +126,7 @@ fn put_words<T: Word>(values: &[T], out: &mut Vec<u8>) {
 
 /// An upper bound for the bytes that [`put_repeated`] writes after the mode.
 fn repeated_len<T: Word>(values: &[T]) -> usize {
-    let changes = values.windows(2).filter(|pair| pair[0].bits() != pair[1].bits()).count();
+    let changes = values.array_windows().filter(|[before, after]| before.bits() != after.bits()).count();
     (1 + changes + values.len() / REPEAT_MAX) * REPEAT_BYTES
 }
 

@@ -203,8 +203,7 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Findings) {
 
         let levels: Vec<_> =
             LEVELS.iter().filter_map(|level| Some((*level, step.property(level)?))).collect();
-        for pair in levels.windows(2) {
-            let [(low, low_call), (high, high_call)] = pair else { continue };
+        for [(low, low_call), (high, high_call)] in levels.array_windows() {
             let threshold = |call: &crate::recorder::Call| match &call.args.first()?.value {
                 Value::Lambda(expr) => Threshold::of(flow, expr),
                 _ => None,

@@ -126,5 +126,5 @@ pub(super) fn filter(args: &[Value<'_>]) -> String {
     if name.contains("expression") || name.contains("mozbinding") {
         return FAILSAFE.to_owned();
     }
-    String::from_utf8_lossy(&decoded).into_owned()
+    String::from_utf8_lossy_owned(decoded)
 }

@@ -179,5 +179,5 @@ fn strip_tags(html: &str) -> String {
         out.extend_from_slice(&bytes[at..]);
     }
 
-    String::from_utf8_lossy(&out).into_owned()
+    String::from_utf8_lossy_owned(out)
 }

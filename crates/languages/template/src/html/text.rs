@@ -65,7 +65,7 @@ pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String
         out.extend_from_slice(&bytes[written..]);
     }
 
-    Ok((c, String::from_utf8_lossy(&out).into_owned()))
+    Ok((c, String::from_utf8_lossy_owned(out)))
 }
 
 /// Appends `bytes[written..part.end]`. In `part`, it escapes the tags that a browser would obey

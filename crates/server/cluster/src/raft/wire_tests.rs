@@ -154,7 +154,7 @@ proptest! {
         frame[at] = to;
         if let Ok(read) = wire::decode::<Append>(frame.into()) {
             let indexes: Vec<u64> = read.request.entries.iter().map(|entry| entry.log_id.index()).collect();
-            prop_assert!(indexes.windows(2).all(|pair| pair[0] + 1 == pair[1]));
+            prop_assert!(indexes.array_windows().all(|[before, after]| before + 1 == *after));
         }
     }
 }

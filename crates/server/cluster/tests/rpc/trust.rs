@@ -211,7 +211,7 @@ async fn send_raw(server: &Server, bytes: &[u8]) -> String {
     stream.shutdown().await.unwrap();
     let mut response = Vec::new();
     stream.read_to_end(&mut response).await.unwrap();
-    String::from_utf8_lossy(&response).into_owned()
+    String::from_utf8_lossy_owned(response)
 }
 
 /// A message of the handshake.

@@ -142,9 +142,9 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<u32>> {
     }
 
     numbers.sort_unstable();
-    for pair in numbers.windows(2) {
-        if pair[0] + 1 != pair[1] {
-            let path = path_of(dir, pair[0] + 1);
+    for &[number, next] in numbers.array_windows() {
+        if number + 1 != next {
+            let path = path_of(dir, number + 1);
             return Err(Error::corrupt(&path, 0, "the segment is missing"));
         }
     }

@@ -152,7 +152,7 @@ impl WatchedValue {
         let differs = |comparison: &&Comparison<'_>| {
             let limits: Vec<String> =
                 thresholds_of(comparison.value).into_iter().flatten().map(canonical).collect();
-            limits.windows(2).any(|pair| pair[0] != pair[1])
+            limits.array_windows().any(|[before, after]| before != after)
         };
         let all = || by_level.iter().rev().flatten();
         let Comparison { value: expr, is_falling, .. } = *all().find(differs).or_else(|| all().next())?;
