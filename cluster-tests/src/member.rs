@@ -294,7 +294,7 @@ pub const NO_INFLUXDB: &str = "[[influxdb]]\n  enabled = false\n";
 
 /// The end of a log, for people.
 pub fn tail(log: &Path, lines: usize) -> String {
-    let text = std::fs::read(log).map_or_default(|bytes| String::from_utf8_lossy_owned(bytes));
+    let text = std::fs::read(log).map_or_default(String::from_utf8_lossy_owned);
     let all: Vec<&str> = text.lines().collect();
     all.get(all.len().saturating_sub(lines)..).unwrap_or_default().join("\n")
 }

@@ -68,7 +68,7 @@ pub struct Incident {
     pub is_replaced: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Notification {
     pub key: String,
     pub incident: String,

@@ -8,7 +8,7 @@ use crate::{Outcome, Rejection};
 use alert_types::{Table, TrackedValue};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of a member, never used again for another one. Made from the id in its data directory.
 pub type MemberId = u64;

@@ -1,7 +1,7 @@
 //! Recordings and replays end, whatever happens to the members that make them.
 
 use crate::common::Member;
-use catalog::recordings::{RECORDINGS_MAX, REPLAYS_MAX};
+use catalog::maxima::{RECORDINGS_MAX, REPLAYS_MAX};
 use catalog::{Command, FoundRecording, JobEnd, JobStatus, Recording, Replay, TaskKind};
 use model::Time;
 use std::sync::Arc;

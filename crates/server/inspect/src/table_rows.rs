@@ -16,7 +16,6 @@ const WORKER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The search holds up a shard. If a node has more series there, any of its rows may be in use.
 const SERIES_MAX: usize = 20_000;
 
-///
 #[derive(Clone, Serialize, Deserialize)]
 pub struct GetRowUse {
     table: String,

@@ -60,7 +60,7 @@ fn assume_deliveries(records: &mut Records, outbox: &Outbox) {
 }
 
 /// Records that all receivers of a topic have got a level from a member that is rejoining.
-fn merge_heard(records: &mut Records, catalog: &Catalog, name: Name, id: Name, heard: &Heard) {
+fn merge_heard(records: &mut Records, catalog: &mut Catalog, name: Name, id: Name, heard: &Heard) {
     let Some(topic) = records.topics.get_mut(&name) else { return };
     let unsettled = records.unsettled.entry((name.clone(), id.clone()));
     let unsettled = unsettled.or_insert_with(|| Unsettled::new(topic.level(&id)));
@@ -79,8 +79,16 @@ fn merge_heard(records: &mut Records, catalog: &Catalog, name: Name, id: Name, h
 
     let mut log = Vec::new();
     for handler in receivers(topic) {
-        // A receiver with a pending delivery will have the level of that.
-        if catalog.alerting().outbox.pending(&name, &handler, &id).next().is_none() {
+        let outbox = &mut catalog.alerting_mut().outbox;
+        let pending: Vec<_> = outbox.pending(&name, &handler, &id).collect();
+        let last_superseded = pending.iter().rposition(|delivery| delivery.event.state.time <= heard.time);
+        let (superseded, later) = pending.split_at(last_superseded.map_or(0, |last| last + 1));
+        for delivery in superseded {
+            outbox.withdraw(delivery.id);
+        }
+
+        // A receiver with a later delivery will have the level of that.
+        if later.is_empty() {
             unsettled.known.exceptions.insert(handler.clone(), [heard.level; 2]);
         }
         let sent = Sent::assumed(handler, heard.level, heard.time);

@@ -1,11 +1,8 @@
 //! Changes of topics that notify nobody: imports, closing, deletion and eviction.
 
-use crate::log::EntryKind;
 use crate::record::Origin;
 use crate::{Alert, Facts, Hold, RECOVERED_MAX, Topic, received};
-use alert_types::EventKey;
 use model::{Event, EventState, Level, Name, TagSet, Time};
-use std::collections::BTreeSet;
 
 impl Facts {
     /// Sets the state of an alert, in place of that of its source.

@@ -1,6 +1,6 @@
 //! Implements [`Membership`] for a member of a cluster.
 
-use super::{Member, clocks, compaction, duties, join, peers, placement, shards};
+use super::{Member, clocks, compaction, conversion, duties, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
 use crate::membership::{Commit, Membership, WriteTarget};
 use crate::router::{Lanes, Points};

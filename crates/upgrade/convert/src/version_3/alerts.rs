@@ -77,7 +77,7 @@ impl<'a> OldAlert<'a> {
             let handler = &handler.spec.id;
             let Some(key) = facts.log.key(self.name, handler, self.id) else { continue };
             let has = match unsettled.map_or([level; 2], |unsettled| unsettled.known.candidates(handler)) {
-                [one, other] if one != other => KnownLevel::Unknown(0),
+                [first, second] if first != second => KnownLevel::Unknown(0),
                 [has, _] if has != level => KnownLevel::Level(has),
                 _ => KnownLevel::Current,
             };
