@@ -45,7 +45,7 @@ use std::collections::BTreeSet;
 use std::mem::take;
 use std::sync::LazyLock;
 
-/// Every member that has applied the same commands has the same facts.
+/// Every member that has applied the same commands has the same facts. Only the lists of what has changed differ.
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
     /// The index of the command that is being applied, or else of the last one.
@@ -69,7 +69,7 @@ pub struct Facts {
     pub urgency: Urgency,
     pub groups: Groups,
     pub trial: alert_types::TrackedValue<crate::Trial>,
-    /// `apply` only adds to this and to `changes`. The member takes both after each command.
+    /// `apply` only adds to this and to `changes`. The member takes both, and `apply` never reads them.
     pub(crate) sightings: Sightings,
     pub(crate) changes: Changes,
 }

@@ -67,20 +67,20 @@ async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
 
 /// Plans the groups that are due: see [`member::planning`].
 async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    let notifier = &host.replicated.notifier;
+    let planning = &host.replicated.planning;
     loop {
-        let now = notifier.clock.wall();
-        let reminded = notifier.reminded(&host.catalog(), now);
+        let now = planning.clock.wall();
+        let reminded = planning.reminded(&host.catalog(), now);
         let latest = if reminded.is_empty() {
             Default::default()
         } else {
             latest::fetch(&host, &*membership, reminded).await
         };
-        let next = notifier.run(&host.catalog(), now, &latest);
+        let next = planning.run(&host.catalog(), now, &latest);
 
-        match next.map(|due| member::timers::sleep_before(due, notifier.clock.wall())) {
-            Some(sleep) => drop(tokio::time::timeout(sleep, notifier.due.notified()).await),
-            None => notifier.due.notified().await,
+        match next.map(|due| member::timers::sleep_before(due, planning.clock.wall())) {
+            Some(sleep) => drop(tokio::time::timeout(sleep, planning.due.notified()).await),
+            None => planning.due.notified().await,
         }
     }
 }

@@ -96,10 +96,10 @@ pub async fn report(
                 let Some(report) = report else { return };
                 for report in std::iter::once(report).chain(std::iter::from_fn(|| reports.try_recv().ok())) {
                     if matches!(report, DeliveryReport::Delivered { .. }) {
-                        read_at = replicated.notifier.clock.wall();
+                        read_at = replicated.planning.clock.wall();
                     }
                     match attempt_of(&report) {
-                        (id, attempt) if id.is_planned() => replicated.notifier.attempted(id, attempt),
+                        (id, attempt) if id.is_planned() => replicated.planning.attempted(id, attempt),
                         (id, Attempt::Failed { may_have_arrived: true, .. }) if is_isolated => {
                             replicated.uncertain_deliveries.lock().insert(id);
                             results.add(report);
@@ -108,12 +108,12 @@ pub async fn report(
                     }
                 }
             }
-            () = replicated.notifier.has_results.notified(), if !is_proposing => {}
+            () = replicated.planning.has_results.notified(), if !is_proposing => {}
             Some(done) = flush_requests.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
         }
 
         if !is_proposing {
-            results.planned = replicated.notifier.results();
+            results.planned = replicated.planning.results();
         }
 
         if !is_proposing && !results.is_empty() {
@@ -135,14 +135,14 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
     // These come first: a planned notification precedes the queued events of its alert.
     for results in sized_parts(take(&mut results.planned), PlanResult::bytes) {
         let count = results.len();
-        let now = replicated.notifier.clock.wall();
+        let now = replicated.planning.clock.wall();
         let limits = replicated.outbox_limits();
         if let Some(applied) =
             commit(Command::RecordPlans { member: replicated.me, results, now, limits }).await
         {
             replicated.wait_applied(applied.index).await;
         }
-        replicated.notifier.committed(count);
+        replicated.planning.committed(count);
     }
 
     // A refusal that followed the alert's next delivery would undo it in the log.

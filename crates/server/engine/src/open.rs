@@ -30,10 +30,12 @@ impl Engine {
         let unfinished = isolation::copy::left_over(&data_dir.isolation_dir());
         let MemberParts { host, membership, cluster, threads, requests, reports, is_witness } =
             member::open::open(options, &data_dir, unfinished)?;
-        let inspector = Inspector::start(&host);
+        let inspector = Inspector::new(&host);
         let reports = notifier::start(&host, &membership, reports, is_witness);
         let isolator = Isolator::new(host.clone(), membership.clone(), cluster.clone(), data_dir.clone());
         member::open::begin(&host, &membership)?;
+        inspector.start_sampling();
+
         let stalls = Arc::new(Stalls::default());
 
         // A write waits for half a window on average, so twice the delay at a shard's leader keeps the mean wait the same.

@@ -50,7 +50,7 @@ impl Engine {
         self.host.configuration.server.load_full()
     }
 
-    /// The scrapes that this member has made or has been told of.
+    /// The scrapes that this member has made, and the failed ones that Prometheus has reported to it.
     pub fn own_targets(&self) -> &Targets {
         &self.inspector.targets
     }

@@ -1,4 +1,4 @@
-//! Calls for what only one member knows about the writes that it receives, its scrapes and its recent results.
+//! Calls for what only one member knows about the writes that it receives and its recent results.
 
 use crate::samples::{Measurement, Place};
 use crate::trends::Trend;

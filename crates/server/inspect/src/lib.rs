@@ -1,5 +1,5 @@
-//! What users ask about the data that passes through the members: summaries, samples, trends, charts, scrape targets and
-//! cardinality. Nothing here is stored or changes a result. Each member answers for itself, and one gathers the answers.
+//! What each member observes of the data that passes through it, and the calls that gather this from all members: summaries,
+//! samples, trends, charts, scrape targets, cardinality and the statuses of rule groups. Nothing here is stored.
 
 pub mod calls;
 pub mod cardinality;
@@ -38,8 +38,8 @@ pub struct Inspector {
 }
 
 impl Inspector {
-    /// Begins to observe a member, and to serve the calls of its peers.
-    pub fn start(host: &Arc<Host>) -> Arc<Inspector> {
+    /// Also begins to serve the calls of peers.
+    pub fn new(host: &Arc<Host>) -> Arc<Inspector> {
         let inspector = Arc::new(Inspector {
             host: host.clone(),
             trends: Trends::default(),
@@ -49,15 +49,20 @@ impl Inspector {
             targets: Targets::default(),
         });
         inspector.serve();
-
-        if !host.options.is_quiet() {
-            let runtime = Handle::current();
-            let own = inspector.clone();
-            host.spawn_on(&runtime, async move { trends::sample(&own.trends, &own.host.router).await });
-            let own = inspector.clone();
-            host.spawn_on(&runtime, async move { own.cardinality.watch(&own.host.router).await });
-        }
         inspector
+    }
+
+    /// Starts the periodic samples. Call this once the member has begun, because the first sample is the baseline of its tasks.
+    pub fn start_sampling(self: &Arc<Self>) {
+        if self.host.options.is_quiet() {
+            return;
+        }
+
+        let runtime = Handle::current();
+        let own = self.clone();
+        self.host.spawn_on(&runtime, async move { trends::sample(&own.trends, &own.host.router).await });
+        let own = self.clone();
+        self.host.spawn_on(&runtime, async move { own.cardinality.watch(&own.host.router).await });
     }
 
     fn serve(self: &Arc<Self>) {

@@ -126,7 +126,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let delivered: Vec<_> =
         host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id).collect();
     let limits = host.replicated.outbox_limits();
-    let results = host.replicated.notifier.results();
+    let results = host.replicated.planning.results();
     let mut commands = vec![Command::Isolate { member: name, now, limits }];
     if !results.is_empty() {
         commands.push(Command::RecordPlans { member, results, now, limits });

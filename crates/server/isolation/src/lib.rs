@@ -63,6 +63,7 @@ pub struct Isolator<E> {
 }
 
 impl<E: Engine> Isolator<E> {
+    /// Also begins to serve the notices of other members' backfills.
     pub fn new(
         host: Arc<Host>,
         membership: Arc<dyn Membership>,

@@ -293,7 +293,7 @@ impl<E: Engine> Isolator<E> {
 /// The notifications of an isolated engine that may have arrived, although its log lacks them.
 fn unrecorded_attempts<E: Engine>(isolated: &Isolator<E>, now: model::Time) -> BTreeMap<GroupKey, Content> {
     let in_flight = isolated.host.replicated.deliverer.in_flight();
-    let failed_plans = isolated.host.replicated.notifier.uncertain();
+    let failed_plans = isolated.host.replicated.planning.uncertain();
     let catalog = isolated.catalog();
     let mut pending = catalog.alerting().possibly_in_flight(now, |_| true);
 

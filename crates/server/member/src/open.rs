@@ -60,8 +60,8 @@ pub struct MemberParts {
     pub is_witness: bool,
 }
 
-/// Call this within a multi-threaded runtime, from a thread that may block. `unfinished` is an isolation from before the
-/// restart whose points the cluster still lacks.
+/// Opens the store and starts the workers. Call this within a multi-threaded runtime, from a thread that may block.
+/// `unfinished` is an isolation from before the restart whose points the cluster still lacks.
 pub fn open(
     mut options: Options,
     data_dir: &Arc<DataDir>,

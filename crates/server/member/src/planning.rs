@@ -1,4 +1,4 @@
-//! Drives this member's [`Planner`]: gives it the catalog's changes and the clock, and sends what it plans. The module `reports`
+//! Drives this member's [`Planner`]: gives it the catalog's changes and the clock, and sends what it plans. The crate `notifier`
 //! commits the results.
 
 use alert_types::{Delivery, DeliveryId};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// Methods that take the catalog need its read lock for the whole call, so that no later event overtakes what they submit.
-pub struct Notifier {
+pub struct Planning {
     me: MemberId,
     deliverer: Deliverer,
     pub clock: Arc<Clock>,
@@ -35,22 +35,22 @@ struct State {
 }
 
 struct Owner<'a> {
-    notifier: &'a Notifier,
+    notifier: &'a Planning,
     catalog: &'a Catalog,
     is_active: bool,
 }
 
 impl Sender for Owner<'_> {
     fn owns(&self, topic: &str) -> bool {
-        self.is_active && self.catalog.is_owner(self.notifier.me, Duty::Topic(topic))
+        self.is_active && self.catalog.is_owner(self.planning.me, Duty::Topic(topic))
     }
 
     fn submit(&mut self, delivery: Delivery) {
-        self.notifier.deliverer.submit(delivery);
+        self.planning.deliverer.submit(delivery);
     }
 
     fn withdraw(&mut self, delivery: &Delivery) -> bool {
-        self.notifier.deliverer.withdraw(delivery)
+        self.planning.deliverer.withdraw(delivery)
     }
 
     fn decided(&self, key: &GroupKey, plan: &Plan) {
@@ -81,9 +81,9 @@ fn describe_hold(hold: &Hold) -> String {
     }
 }
 
-impl Notifier {
-    pub fn new(me: MemberId, deliverer: Deliverer, clock: Arc<Clock>) -> Notifier {
-        Notifier {
+impl Planning {
+    pub fn new(me: MemberId, deliverer: Deliverer, clock: Arc<Clock>) -> Planning {
+        Planning {
             me,
             deliverer,
             clock,

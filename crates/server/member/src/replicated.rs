@@ -5,7 +5,7 @@ use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::in_flight::InFlightElsewhere;
 use crate::leases::Leases;
-use crate::planning::Notifier;
+use crate::planning::Planning;
 use crate::timers::{self, Observation, Timers};
 use crate::wire::AppliedCommand;
 use alert_types::{Delivery, DeliveryId, DropReason};
@@ -38,7 +38,7 @@ pub struct ReplicatedState {
     /// Why this build cannot apply the catalog's log any further. The member must stop.
     pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
-    pub notifier: Notifier,
+    pub planning: Planning,
     /// In an isolated member, the queued events of which a failed attempt may have arrived. Its rejoin doubts them.
     pub uncertain_deliveries: Mutex<BTreeSet<DeliveryId>>,
     /// The last entry of the catalog's log that was applied.
@@ -110,7 +110,7 @@ impl ReplicatedState {
             catalog: CatalogLock::new(catalog),
             store,
             unreadable: OnceLock::new(),
-            notifier: Notifier::new(me, deliverer.clone(), clock),
+            planning: Planning::new(me, deliverer.clone(), clock),
             deliverer,
             delivering: AtomicBool::new(false),
             owning: Mutex::default(),
@@ -143,7 +143,7 @@ impl ReplicatedState {
 
         for (index, command) in commands {
             convert::prepare(&mut catalog, command);
-            self.in_flight.follow(&catalog, *index, command, self.notifier.clock.wall());
+            self.in_flight.follow(&catalog, *index, command, self.planning.clock.wall());
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
             self.leases.follow(&catalog, command);
         }
@@ -159,7 +159,7 @@ impl ReplicatedState {
 
         // Under the lock: a notification that is planned after the trial's end must not be withheld.
         self.deliverer.gate().set_closed(catalog.trial().is_running());
-        self.notifier.collect(&mut catalog);
+        self.planning.collect(&mut catalog);
         locked();
         self.note_runs(&catalog);
 
@@ -231,7 +231,7 @@ impl ReplicatedState {
     /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
         if delivering && !self.is_delivering() {
-            let downtime = self.catalog.read().alerting().find_downtime(self.notifier.clock.wall());
+            let downtime = self.catalog.read().alerting().find_downtime(self.planning.clock.wall());
             if let Some(downtime) = downtime {
                 tracing::warn!(
                     "notifications are long overdue; firing alerts page only after their next report"
@@ -263,7 +263,7 @@ impl ReplicatedState {
     pub async fn released(&self) {
         let is_own = |delivery: &Delivery| self.owns(&self.catalog.read(), Duty::Topic(&delivery.topic));
         while self.deliverer.has_cancelled()
-            || !self.notifier.has_handed_over()
+            || !self.planning.has_handed_over()
             || !self.deliverer.unreported().iter().all(is_own)
         {
             tokio::time::sleep(FINISH_POLL_INTERVAL).await;
@@ -279,7 +279,7 @@ impl ReplicatedState {
     fn sync_ownership(&self) {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read();
-        self.notifier.reassign(&catalog, self.is_delivering());
+        self.planning.reassign(&catalog, self.is_delivering());
 
         if self.owns(&catalog, Duty::Topic(RECEIVED)) {
             self.observation.lock().get_or_insert_with(Observation::begin);
@@ -298,7 +298,7 @@ impl ReplicatedState {
     pub fn set_partial_view(&self, view: Option<PartialView>) {
         let _guard = self.owning.lock();
         self.catalog.write().alerting_mut().local.partial_view = view;
-        self.notifier.reassign(&self.catalog.read(), self.is_delivering());
+        self.planning.reassign(&self.catalog.read(), self.is_delivering());
         self.sync_queues();
     }
 
@@ -310,7 +310,7 @@ impl ReplicatedState {
 
         let _guard = self.owning.lock();
         self.catalog.write().alerting_mut().local.may_have_isolated_peer = value;
-        self.notifier.reassign(&self.catalog.read(), self.is_delivering());
+        self.planning.reassign(&self.catalog.read(), self.is_delivering());
     }
 
     /// Sends what the evidence of a partial view allows now, and withdraws what it no longer does.
@@ -319,19 +319,19 @@ impl ReplicatedState {
         if let Some(view) = &mut catalog.alerting_mut().local.partial_view {
             view.writers = writers;
         }
-        catalog.alerting_mut().age_observations(self.notifier.clock.wall(), gets_points);
-        self.notifier.collect(&mut catalog);
+        catalog.alerting_mut().age_observations(self.planning.clock.wall(), gets_points);
+        self.planning.collect(&mut catalog);
         drop(catalog);
 
         let _guard = self.owning.lock();
-        self.notifier.follow(&self.catalog.read());
+        self.planning.follow(&self.catalog.read());
         self.sync_queues();
     }
 
     /// The caller holds `owning`.
     fn sync_queues(&self) {
         let catalog = self.catalog.read();
-        let selection = catalog.alerting().select_queued(self.notifier.clock.wall());
+        let selection = catalog.alerting().select_queued(self.planning.clock.wall());
         let (mine, others): (Vec<_>, Vec<_>) = catalog.deliveries().partition(|delivery| {
             self.owns(&catalog, Duty::Topic(&delivery.topic))
                 && selection.as_ref().is_none_or(|selection| selection.sendable.contains(&delivery.id))
@@ -348,7 +348,7 @@ impl ReplicatedState {
 
     /// Finds the due timers that this member owns.
     pub fn due_timers(&self, is_isolated: bool) -> Timers {
-        let now = self.notifier.clock.wall.read().earliest;
+        let now = self.planning.clock.wall.read().earliest;
         let catalog = self.catalog.read();
         let pending = timers::pending(&catalog, now);
         let observed = match &mut *self.observation.lock() {
@@ -419,7 +419,7 @@ impl ReplicatedState {
             tokio::task::block_in_place(|| self.sync_ownership());
         }
 
-        self.notifier.follow(&self.catalog.read());
+        self.planning.follow(&self.catalog.read());
         if follow_ups.flux {
             self.flux_changed.notify_one();
         }
@@ -447,7 +447,7 @@ impl ReplicatedState {
         }
 
         let catalog = self.catalog.read();
-        if !timers::pending(&catalog, self.notifier.clock.wall()).is_empty() {
+        if !timers::pending(&catalog, self.planning.clock.wall()).is_empty() {
             self.timers_changed.notify_one();
         }
     }

@@ -47,7 +47,7 @@ pub enum Writers {
 #[derive(Clone, Debug)]
 pub(crate) struct Observation {
     at: Time,
-    /// What held the alert then. An observation from within a hold does not show that the alert has outlasted it.
+    /// What held the alert at the end of that command. An observation from within a hold does not show that the alert has outlasted it.
     hold: Option<Hold>,
     /// The source has had to report to other members since then.
     is_interrupted: bool,

@@ -224,7 +224,7 @@ fn held_by_process(process: usize, engine: &Engine) -> Vec<(Sender, Held)> {
 fn held_by(engine: &Engine) -> Held {
     let attempted = of_sink(engine.deliverer.in_flight());
     let mut unrecorded = of_sink(engine.deliverer.unreported());
-    for result in engine.host.replicated.notifier.results() {
+    for result in engine.host.replicated.planning.results() {
         if let Outcome::Delivered(content) = result.outcome {
             unrecorded.push(event_key(&result.key.group, content.time, content.level));
         }

@@ -24,6 +24,8 @@ pub(super) struct ResultLog<'a> {
 struct Unlogged {
     part: Part,
     bytes: usize,
+    /// Another member has taken over the shard, so an earlier part is missing and no further one may be logged.
+    is_abandoned: bool,
 }
 
 impl<'a> ResultLog<'a> {
@@ -31,7 +33,7 @@ impl<'a> ResultLog<'a> {
         ResultLog { effects, call, unlogged: Mutex::default() }
     }
 
-    /// Runs an evaluation that adds results, and logs them all. Returns early if another member has taken over the shard.
+    /// Runs an evaluation that adds results, and logs them all.
     pub async fn collect(&self, evaluation: impl Future<Output = ()>) {
         let to_the_end = async {
             evaluation.await;
@@ -40,7 +42,7 @@ impl<'a> ResultLog<'a> {
 
         tokio::select! {
             () = to_the_end => {}
-            () = self.log_regularly() => {}
+            never = self.log_regularly() => never,
         }
     }
 
@@ -49,21 +51,27 @@ impl<'a> ResultLog<'a> {
         let mut unlogged = self.unlogged.lock().await;
         unlogged.bytes += result.alerts.iter().flatten().map(ResultAlert::bytes).sum::<usize>();
         unlogged.part.0.push(result);
-        unlogged.bytes < PART_BYTES || self.log(&mut unlogged, false).await
+        if unlogged.bytes >= PART_BYTES {
+            self.log(&mut unlogged, false).await;
+        }
+        !unlogged.is_abandoned
     }
 
-    async fn log_regularly(&self) {
+    async fn log_regularly(&self) -> ! {
         loop {
             sleep(PART_AGE).await;
             let mut unlogged = self.unlogged.lock().await;
-            if !unlogged.part.0.is_empty() && !self.log(&mut unlogged, false).await {
-                return;
+            if !unlogged.part.0.is_empty() {
+                self.log(&mut unlogged, false).await;
             }
         }
     }
 
-    async fn log(&self, unlogged: &mut Unlogged, is_last: bool) -> bool {
-        let part = std::mem::take(unlogged).part;
-        self.effects.respond(self.call, is_last, part.encode()).await
+    async fn log(&self, unlogged: &mut Unlogged, is_last: bool) {
+        let part = std::mem::take(&mut unlogged.part);
+        unlogged.bytes = 0;
+        if !unlogged.is_abandoned {
+            unlogged.is_abandoned = !self.effects.respond(self.call, is_last, part.encode()).await;
+        }
     }
 }
