@@ -4,6 +4,7 @@ Takes the binaries from the directory in FARAD_BIN; the default is the debug dir
 """
 
 import re
+import shutil
 import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -120,6 +121,38 @@ class OutdatedFormat3Cluster(OutdatedCluster):
     ARCHIVE = archive("9233c7a7-cluster")
     FORMAT = 3
 
+    def assert_has_alerts(self, installation):
+        restart = installation.manifest["stages"][0]
+        probes = [probe for probe in restart["expected"] if re.match(r"/alerts/(routes|topics/.*/(events|handlers))", probe)]
+        self.assertGreater(len(probes), 10)
+        for probe in probes:
+            wait_until(f"{probe} is as recorded", lambda probe=probe: not installation.compare(restart, probe))
+
+    def test_a_backup_of_a_waiting_member_has_the_alerts(self):
+        with stored.unpacked(self.ARCHIVE) as installation:
+            *present, missing = installation.servers
+            self.start_waiting(present, [missing])
+            (installation.root / stored.BACKUP).write_bytes(present[0].call("GET", "/storage/backup").body)
+            installation.kill()
+            for server in installation.servers:
+                shutil.rmtree(server.data)
+
+            installation.restore_backup(BINARIES)
+            installation.start(BINARIES)
+            self.assert_has_alerts(installation)
+
+    def test_an_empty_member_gets_the_converted_catalog(self):
+        with stored.unpacked(self.ARCHIVE) as installation:
+            installation.start(BINARIES)
+            replaced = installation.servers[0]
+            replaced.stop()
+            installation.servers[1].call("DELETE", f"/cluster/members/{replaced.address}")
+            shutil.rmtree(replaced.data)
+
+            replaced.start(BINARIES)
+            wait_until("the new member is ready", replaced.is_ready)
+            self.assert_has_alerts(installation)
+
 
 class InterruptedMigration(unittest.TestCase):
     ARCHIVE = archive("dcc9e947-single")
@@ -152,6 +185,19 @@ class InterruptedMigration(unittest.TestCase):
                 # The first two stages show all state except timers, which the uninterrupted migration covers.
                 del installation.manifest["stages"][2:]
                 installation.verify()
+
+
+class InterruptedConversion(InterruptedMigration):
+    ARCHIVE = archive("9233c7a7-single")
+
+    def crash_steps(self):
+        """The rename that raises the format, and the flushes of that and of the converted catalog."""
+        with stored.unpacked(self.ARCHIVE) as installation:
+            server = self.start_with(installation, FARAD_CRASH_TRACE="trace")
+            wait_until("the converted server is ready", server.is_ready)
+            trace = [line.split(" ", 2) for line in (installation.root / "trace").read_text().splitlines()]
+        raised = min(int(step) for step, call, path in trace if call == "rename" and path.endswith("/FORMAT"))
+        return range(raised, raised + 4)
 
 
 class Refusals(unittest.TestCase):

@@ -74,8 +74,14 @@ fn write(state: &State, shards: u32, replicated: &ReplicatedState, mut out: Chun
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Saves the catalog. If that fails, as on a full disk, returns what the store should have.
+/// Saves the catalog. If it awaits its conversion, or the disk is full, this returns what the store should have instead.
 fn save_or_copy(replicated: &ReplicatedState) -> Option<Pairs> {
+    let catalog = replicated.catalog.read();
+    if catalog.awaits_conversion() {
+        return Some(catalog.entries());
+    }
+    drop(catalog);
+
     let error = replicated.save().err()?;
     tracing::warn!(%error, "the disk accepts no writes; the backup has all alerts, but the tasks' state of their last checkpoint");
     Some(replicated.catalog.read().entries())

@@ -187,7 +187,8 @@ impl CatalogStore {
 
     fn take_checkpoint(&self, catalog: &CatalogLock, writer: &mut Writer) -> Option<Checkpoint> {
         let mut catalog = catalog.write();
-        if catalog.awaits_conversion() {
+        // The catalog is still new while an old checkpoint is being installed.
+        if catalog.awaits_conversion() || (writer.has_old_records && catalog.is_new()) {
             // The old checkpoint and its log stay untouched until the members agree on the converted catalog.
             return None;
         }

@@ -40,9 +40,9 @@ impl Leases {
     /// The term of a stored alert is the time that it had left when the catalog was saved.
     pub(crate) fn new(catalog: &Catalog) -> Leases {
         let leases = Leases::default();
-        // The clock of a converted catalog does not include the renewals.
-        if !catalog.awaits_conversion() {
-            let alerting = catalog.alerting();
+        // The clock of a converted catalog does not include the renewals, and may not be set at all.
+        let alerting = catalog.alerting();
+        if !catalog.awaits_conversion() && alerting.clock != 0 {
             for (deadline, id) in alerting.deadlines.due(Time::MAX) {
                 leases.set_term(id, deadline.saturating_sub(alerting.clock));
             }

@@ -35,7 +35,7 @@ struct State {
 }
 
 struct Owner<'a> {
-    notifier: &'a Planning,
+    planning: &'a Planning,
     catalog: &'a Catalog,
     is_active: bool,
 }
@@ -111,7 +111,7 @@ impl Planning {
             planner.reassign(
                 catalog.alerting(),
                 self.clock.wall(),
-                &mut Owner { notifier: self, catalog, is_active: *is_active },
+                &mut Owner { planning: self, catalog, is_active: *is_active },
             );
         });
         self.follow(catalog);
@@ -150,7 +150,7 @@ impl Planning {
 
     fn with_catalog(&self, catalog: &Catalog, act: impl FnOnce(&mut Planner, &Alerting, &mut Owner<'_>)) {
         self.with_state(|State { planner, changes, is_active }| {
-            let mut owner = Owner { notifier: self, catalog, is_active: *is_active };
+            let mut owner = Owner { planning: self, catalog, is_active: *is_active };
             planner.note(catalog.alerting(), std::mem::take(changes), self.clock.wall(), &mut owner);
             // Only now: a new tree may have given the name of one endpoint to another.
             self.deliverer.set_routes(catalog.routes());

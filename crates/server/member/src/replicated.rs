@@ -532,8 +532,8 @@ impl FollowUps {
         let outcome = catalog.apply(index, command);
         if let Err(rejection @ Rejection::ConvertedByEarlierRelease(_)) = &outcome {
             self.unreadable = Some(format!(
-                "{rejection}. Start this member with the previous release, wait until it is ready, and then upgrade it. See \
-                 docs/manual/operate/upgrade.md"
+                "{rejection}. Start this member with the previous release, wait until it is ready, and then upgrade it. Or empty its \
+                 data directory once an upgraded member leads. See docs/manual/operate/upgrade.md"
             ));
         }
 

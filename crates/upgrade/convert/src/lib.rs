@@ -17,9 +17,8 @@ pub use commands::{begins_outdated, decode_command};
 pub use isolated_copy::{Levels, record_isolation};
 pub use queued_groups::with_group;
 
-use catalog::key::Key;
 use catalog::version::{OLDEST, UNADVERTISED};
-use catalog::{Catalog, Command, Error, codec};
+use catalog::{Catalog, Command, Error};
 use records::Records;
 
 /// The commands after the checkpoint report deliveries by their numbers, which today's policy may assign differently. New
@@ -28,10 +27,6 @@ const SKIPPED_DELIVERIES: u64 = 1 << 32;
 
 /// [`Catalog::load`] for the records of any version.
 pub fn load(pairs: &[(Vec<u8>, Vec<u8>)]) -> Result<Catalog, Error> {
-    let Some(version) = outdated_version(pairs)? else {
-        return Catalog::load(pairs.iter().map(|(key, value)| (key, value)));
-    };
-
     let mut records = Records::default();
     let mut current = Vec::new();
     for (key, value) in pairs {
@@ -41,6 +36,12 @@ pub fn load(pairs: &[(Vec<u8>, Vec<u8>)]) -> Result<Catalog, Error> {
     }
 
     let mut catalog = Catalog::load(current)?;
+    let version = if catalog.is_new() { UNADVERTISED } else { catalog.version() };
+    if pairs.is_empty() || version >= OLDEST {
+        // An old record that a conversion has left in a current store has no meaning.
+        return Ok(catalog);
+    }
+
     catalog.set_version(version);
     records.history.move_to(&mut catalog.alerting_mut().history);
     if records.has_alerts() {
@@ -60,15 +61,4 @@ pub fn prepare(catalog: &mut Catalog, command: &Command) {
     if catalog.is_new() && matches!(command, Command::Found { .. }) {
         catalog.set_version(UNADVERTISED);
     }
-}
-
-/// `None` if the records are current, or there are none.
-fn outdated_version(pairs: &[(Vec<u8>, Vec<u8>)]) -> Result<Option<u32>, Error> {
-    let key = Key::Version.encode();
-    let version = match pairs.iter().find(|(other, _)| *other == key) {
-        Some((_, value)) => codec::decode("the cluster version", value)?,
-        None if pairs.is_empty() => return Ok(None),
-        None => UNADVERTISED,
-    };
-    Ok((version < OLDEST).then_some(version))
 }

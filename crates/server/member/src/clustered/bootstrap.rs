@@ -114,6 +114,10 @@ impl Member {
 
     /// Bootstraps the cluster `id` once all `others` have promised to wait.
     pub(super) async fn bootstrap(&self, id: &str, others: &[MemberId]) -> Result<(), Failure> {
+        if self.catalog().awaits_conversion() {
+            return Err(transient!("this member is converting the data of an earlier release"));
+        }
+
         // A sole voter with an earlier promise may have bootstrapped the cluster before a restart.
         let may_have_bootstrapped = self.is_only_voter() && self.is_bootstrapping();
         let attempt = uuid::Uuid::new_v4().as_u64_pair().0;
