@@ -23,6 +23,7 @@ fn formats_are_unchanged() {
 
         // Newer cluster versions are refused.
         samples.hint("RaiseVersion.version", Hint::Number(2));
+        samples.hint("ReplaceCatalog.version", Hint::Number(6));
         samples.hint("StoredDelivery.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
 
