@@ -85,13 +85,14 @@ impl Authenticator {
         })
     }
 
+    /// The requests for temporary credentials are boxed, because every query would otherwise have to move their large futures.
     async fn headers(&self, post: Post<'_>) -> Result<AuthHeaders, String> {
         let authorization = match self {
             Authenticator::None => return Ok(Vec::new()),
-            Authenticator::SigV4 { signer, service } => return signer.sign(service, post).await,
+            Authenticator::SigV4 { signer, service } => return Box::pin(signer.sign(service, post)).await,
             Authenticator::Basic { user, password } => basic(user, &password.current()),
             Authenticator::Token(token) => format!("Bearer {}", token.current()),
-            Authenticator::OAuth { tokens, .. } => format!("Bearer {}", tokens.get().await?),
+            Authenticator::OAuth { tokens, .. } => format!("Bearer {}", Box::pin(tokens.get()).await?),
         };
         Ok(vec![("authorization", authorization)])
     }

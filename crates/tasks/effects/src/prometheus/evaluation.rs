@@ -30,7 +30,7 @@ pub(super) struct Evaluation<'a> {
 impl Evaluation<'_> {
     pub async fn run(self) {
         let results = ResultLog::new(self.effects, self.call);
-        results.collect(self.evaluate(&results)).await;
+        results.collect(Box::pin(self.evaluate(&results))).await;
     }
 
     /// Also returns the lead of the slot's time over the store's clock.

@@ -301,7 +301,7 @@ impl Routes {
 
     async fn probe(&self, route: Route) -> Option<Reply> {
         let probe = Request { endpoint: Endpoint::Probe, body: Bytes::from_static(b"query=") };
-        timeout(PROBE_TIMEOUT, self.send(route, &probe)).await.ok()?.ok()
+        timeout(PROBE_TIMEOUT, Box::pin(self.send(route, &probe))).await.ok()?.ok()
     }
 
     async fn send(&self, route: Route, request: &Request) -> Result<Reply, Fault> {
