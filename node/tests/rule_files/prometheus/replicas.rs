@@ -131,4 +131,6 @@ fn stop_and_wipe(
     for replica in [victim, other] {
         await_in_sync(replica, &["steady"]);
     }
+    // The replicas scrape at different times, so they disagree about the slots until now.
+    observer.expect_silence(2);
 }
