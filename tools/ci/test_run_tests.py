@@ -104,11 +104,11 @@ class Runner(unittest.TestCase):
 
     def test_selection(self):
         programs = [
-            Program("cluster-tests/scenarios", [], self.directory, tests=["wipe", "partition_leader", "witness"]),
+            Program("cluster-tests/scenarios", [], self.directory, tests=["kill_shard_leader", "partition_leader", "witness"]),
             Program("cluster-tests/docker", [], self.directory, tests=["image"]),
         ]
         jobs, others = suite.select(programs, [], {Suite.BASIC})
-        self.assertEqual([job.tests for job in jobs], [["wipe"]])
+        self.assertEqual([job.tests for job in jobs], [["kill_shard_leader"]])
         self.assertEqual(others, {Suite.INTEGRATION: 1, Suite.LONG: 2})
 
         jobs, _ = suite.select(programs, [], {Suite.INTEGRATION})

@@ -241,8 +241,12 @@ class Installation:
         return normalized(body, volatile)
 
     def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
-        """Runs the stages against the started servers. Raises Failure with the differences that persist."""
-        stages = self.manifest["stages"]
+        """Runs all stages against the started servers, after which no incident may be open."""
+        self.run_stages(self.manifest["stages"], timeout)
+        self.require_closed_incidents()
+
+    def run_stages(self, stages: list[dict[str, Any]], timeout: float = TIMEOUT_SECONDS) -> None:
+        """Raises Failure with the differences that persist."""
         previous: dict[str, Any] = {}
         for stage in stages:
             self.enter(stage)
@@ -260,7 +264,6 @@ class Installation:
                 logs = [f"{server.name}:\n{server.log_tail()}" for server in self.servers]
                 raise Failure("\n".join([f"stage {stage['name']} differs:", *report, *logs]))
             previous = stage["expected"]
-        self.require_closed_incidents()
 
     def require_closed_incidents(self) -> None:
         """Every incident must end under the key that opened it, also if the release opened it."""

@@ -183,8 +183,7 @@ class InterruptedMigration(unittest.TestCase):
                 self.assertEqual(wait_until("the server is killed", server.process.poll), -signal.SIGKILL)
                 installation.start(BINARIES)
                 # The first two stages show all state except timers, which the uninterrupted migration covers.
-                del installation.manifest["stages"][2:]
-                installation.verify()
+                installation.run_stages(installation.manifest["stages"][:2])
 
 
 class InterruptedConversion(InterruptedMigration):
@@ -196,7 +195,7 @@ class InterruptedConversion(InterruptedMigration):
             server = self.start_with(installation, FARAD_CRASH_TRACE="trace")
             wait_until("the converted server is ready", server.is_ready)
             trace = [line.split(" ", 2) for line in (installation.root / "trace").read_text().splitlines()]
-        raised = min(int(step) for step, call, path in trace if call == "rename" and path.endswith("/FORMAT"))
+        raised = min(int(step) for step, call, path in trace if call == "rename" and "/FORMAT" in path)
         return range(raised, raised + 4)
 
 

@@ -15,7 +15,7 @@ fn an_empty_or_missing_directory_is_initialized() {
     assert_eq!(data.path(), path);
     assert_eq!(data.log_dir(), path.join("log"));
     assert_eq!(data.state_dir(), path.join("state"));
-    assert_eq!(fs::read_to_string(path.join("FORMAT")).unwrap(), "farad 2\n");
+    assert_eq!(fs::read_to_string(path.join("FORMAT")).unwrap(), "farad 5\n");
     drop(data);
     DataDir::open(&path).unwrap();
 }

@@ -17,7 +17,7 @@ pub fn member(id: MemberId, name: &str) -> Member {
         rpc: format!("{name}:9091"),
         api: format!("{name}:9092"),
         roles: vec!["worker".into()],
-        version: "0.1.0".into(),
+        version: catalog::version::advertise("0.1.0"),
         joined: 0,
         status: MemberStatus::Leaving,
         status_since: 0,

@@ -181,7 +181,8 @@ pub fn layer<S: Subscriber + for<'a> LookupSpan<'a>>() -> impl Layer<S> {
 }
 
 pub fn targets() -> Targets {
-    Targets::new().with_targets(["engine", "member", "shard", "cluster"].map(|target| (target, Level::TRACE)))
+    let crates = ["engine", "isolation", "notifier", "member", "shard", "cluster"];
+    Targets::new().with_targets(crates.map(|target| (target, Level::TRACE)))
 }
 
 /// The counts of this simulation, as a line for [`Coverage::of`].
