@@ -32,13 +32,13 @@ impl fmt::Display for DeliveryId {
 pub enum DropReason {
     /// The receiver refused it, or the handler cannot work as it is defined.
     Refused,
-    /// It failed as often as its kind of handler allows.
+    /// The delivery failed as often as its kind of handler allows.
     Attempts,
-    /// It grew older than the outbox keeps deliveries.
+    /// The delivery grew older than the outbox keeps deliveries.
     Age,
     /// Newer deliveries of the same handler needed its place.
     Overflow,
-    /// Its kind of handler is switched off (`-disable-handlers`).
+    /// The delivery's kind of handler is disabled (`-disable-handlers`).
     Disabled,
     Removed,
     /// Refused, and the current state is not retried: its service is disabled, or its kind has a limit of attempts.
@@ -136,7 +136,7 @@ impl Delivery {
         key
     }
 
-    /// Its size in a queue. Planned deliveries are bounded by the number of alerts instead.
+    /// The delivery's size in a queue. Planned deliveries are bounded by the number of alerts instead.
     pub fn bytes(&self) -> u64 {
         if self.id.is_planned() { 0 } else { event_bytes(&self.event) }
     }

@@ -1,15 +1,15 @@
-//! What a paging service has of one routed group, beside its alerts.
+//! The state of one routed group at a paging service, apart from its alerts.
 
 use serde::{Deserialize, Serialize};
 
 /// While a group is open, this only grows, so results can be merged in any order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incident {
-    /// It was opened in cluster version 3, whose keys differ from Alertmanager's.
+    /// The incident was opened in cluster version 3, whose keys differ from Alertmanager's.
     pub has_version_3_key: bool,
     /// Services do not page for an acknowledged incident, so each later page opens a further one. This counts them.
     pub follow_ups: u32,
-    /// Of the latest one.
+    /// The acknowledgement of the latest incident.
     pub acknowledgement: Acknowledgement,
 }
 

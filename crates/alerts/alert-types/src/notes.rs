@@ -1,4 +1,5 @@
-//! What happened to an alert while it had one level. The changes of an occurrence and their notes make up its timeline.
+//! The events in the life of an alert while it had one level. The changes of an occurrence and their notes
+//! make up its timeline.
 
 use crate::DropReason;
 use model::{Name, Time};
@@ -89,11 +90,11 @@ pub enum HoldReason {
 /// Stored by number: new variants go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
-    /// Its source has stopped reporting it.
+    /// The alert's source has stopped reporting it.
     Expired,
     ByUser,
     SourceGone,
-    /// Its rule sends no recoveries.
+    /// The alert's rule sends no recoveries.
     Silent,
 }
 

@@ -159,7 +159,7 @@ pub enum Urgency {
     Level,
 }
 
-/// What a receiver is notified of.
+/// The content of one message to a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
     pub receiver: Name,

@@ -332,7 +332,7 @@ impl Silences {
         }
     }
 
-    /// Of the active silences that match, the one whose window lasts longest, and the end of that window.
+    /// The active, matching silence whose window lasts longest, and the end of that window.
     pub fn covering(&self, labels: &Labels<'_>, now: Time) -> Option<(&Name, Time)> {
         let active = self.matching(labels).into_iter();
         let active = active.filter_map(|silence| Some((&silence.spec.id, silence.spec.active_until(now)?)));
@@ -507,7 +507,7 @@ pub(crate) mod tests {
     #[test]
     fn patterns_are_bounded_together() {
         let mut silences = Silences::default();
-        // Each has an automaton of its own.
+        // Each matcher has an automaton of its own.
         let large = |number: usize| {
             let matchers: Vec<String> =
                 (0..20).map(|tag| format!("t{tag}=~{number:04}[ab]*a[ab]{{9}}")).collect();

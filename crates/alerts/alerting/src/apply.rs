@@ -80,33 +80,33 @@ pub struct TopicDecision {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disposition {
-    /// It is new: its topics were updated.
+    /// The event is new: its topics were updated.
     Accepted,
     /// A replay: this event or a later one of its shard was taken before. Nothing changed.
     Replay,
-    /// It names no topic. Only its identity and its inhibitors were noted.
+    /// The event names no topic. Only its identity and its inhibitors were noted.
     NoTopic,
     /// Another alert inhibits it. Its topics have its state, but do not count it.
     Inhibited,
-    /// It is no alert. It only updates inhibitors or the states in topics.
+    /// The event is not an alert. It only updates inhibitors or the states in topics.
     NoAlert,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It gets the event.
+    /// The handler gets the event.
     Notify,
-    /// It would get the event, but something holds it back, or its receiver already has the level.
+    /// The handler would get the event, but something holds it back, or its receiver already has the level.
     Suppressed,
     /// An isolated member has already sent its receiver this event or a later one.
     Superseded,
-    /// It would get the event, but somebody has acknowledged the alert at this level.
+    /// The handler would get the event, but somebody has acknowledged the alert at this level.
     Acknowledged,
-    /// Its match expression is false.
+    /// The handler's match expression is false.
     NoMatch,
-    /// Its match expression cannot be evaluated; the text says why.
+    /// The handler's match expression cannot be evaluated; the text says why.
     MatchFailed(String),
-    /// It gives the event to other topics, but not to those that had it before.
+    /// The handler gives the event to other topics, but not to those that had it before.
     Published {
         /// Topics that get the event now.
         to: Vec<Name>,
@@ -115,6 +115,6 @@ pub enum Verdict {
     },
     /// The event was made by this aggregate, or of events that were. It is not aggregated again.
     Cycle,
-    /// It gives the alert to the routing tree.
+    /// The handler gives the alert to the routing tree.
     Routed,
 }

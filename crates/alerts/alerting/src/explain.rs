@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub struct AlertExplanation<'a> {
     pub topic: &'a Name,
     pub alert: &'a Alert,
-    /// What holds it back from all receivers of the topic.
+    /// The hold that withholds the alert from all receivers of the topic.
     pub hold: Option<Hold>,
     /// The topic's handlers, then the integrations of the routing tree.
     pub receivers: Vec<ReceiverExplanation<'a>>,
@@ -38,7 +38,7 @@ pub struct ReceiverExplanation<'a> {
 /// The notifications that are queued or being retried.
 pub struct Backlog {
     pub count: usize,
-    /// Of the oldest, like the other fields.
+    /// The level of the oldest notification, which the following fields describe too.
     pub level: Level,
     pub since: Time,
     pub attempts: u32,
@@ -109,7 +109,7 @@ impl Alerting {
         let hold = if alert.is_firing() { self.hold(HoldScope::GroupPlan, topic, alert, now) } else { None };
         let current = self.tree_of(topic, alert).map_or_default(|tree| tree.groups_of(alert));
 
-        // These may still need a recovery.
+        // The alert's former groups may still need a recovery.
         let mut former = alert.previously_routed().map_or_default(|before| tree.groups_of(&before));
         former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
 

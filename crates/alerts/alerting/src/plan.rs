@@ -22,7 +22,8 @@ use std::sync::Arc;
 /// A time that is further ahead comes from a wrong clock, and delays nothing.
 const SKEW_MAX: Time = 60_000_000_000;
 
-/// What the latest points of firing alerts would report, by task and alert ID. It is not replicated.
+/// The events that the latest points of firing alerts would cause, by task and alert ID. They are not
+/// replicated.
 pub type LatestValues = BTreeMap<(Name, Name), Event>;
 
 #[derive(Clone, Copy)]

@@ -14,9 +14,9 @@ pub const COLORS: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Chart {
-    /// What is plotted, such as a field's name.
+    /// The name of the plotted value, such as that of a field.
     pub title: String,
-    /// What follows the value in the alert's message.
+    /// The word that follows the value in the alert's message.
     pub unit_word: String,
     pub lines: Vec<Line>,
     pub thresholds: Vec<Threshold>,

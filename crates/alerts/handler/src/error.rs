@@ -65,7 +65,7 @@ pub enum FailureCause {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {error}{}", suffix(.context))]
 pub struct DeliveryError {
-    /// The same delivery may arrive later.
+    /// Whether a later attempt of the delivery may succeed.
     pub retryable: bool,
     /// The receiver asked not to be tried again before this time has passed.
     pub retry_after: Option<Duration>,

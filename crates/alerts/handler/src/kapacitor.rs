@@ -111,7 +111,8 @@ pub struct HandlerKind {
     /// `None` for kinds that only topics can have.
     pub method: Option<Method>,
     pub options: &'static [OptionDef],
-    /// Its section of the configuration, and the name of its service test. Empty for kinds that have neither.
+    /// The kind's section of the configuration, and the name of its service test. Empty for kinds that have
+    /// neither.
     pub section: &'static str,
     /// The options of its test.
     pub test: &'static [TestOption],

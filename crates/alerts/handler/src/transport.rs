@@ -31,7 +31,7 @@ pub(crate) fn credentials(headers: &[(String, String)]) -> impl Iterator<Item = 
 }
 
 impl TransportSettings {
-    /// Its own credentials, and those for the proxy.
+    /// The transport's own credentials, and those for the proxy.
     pub fn secrets(&self) -> impl Iterator<Item = String> {
         let mut headers = self.headers.clone();
         if let Proxy::Url { url, headers: for_proxy, .. } = &self.connection.proxy {

@@ -66,7 +66,7 @@ impl Object for EventView<'_> {
 
 /// Our JSON writers make bytes, templates take text.
 fn put_json(out: &mut String, bytes: Vec<u8>) -> JsonOutcome {
-    // They write nothing but text, so nothing is lost here.
+    // The writers write nothing but text, so nothing is lost here.
     out.push_str(&String::from_utf8_lossy(&bytes));
     JsonOutcome::Written
 }

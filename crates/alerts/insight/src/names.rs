@@ -22,7 +22,7 @@ pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
     }
 }
 
-/// Its kind, with a number if the receiver has several of that kind.
+/// The integration's kind, with a number if the receiver has several of that kind.
 fn integration(alerting: &Alerting, receiver: &str, id: &str) -> Option<String> {
     let all = alerting.tree.as_ref()?.routes.receivers.get(receiver)?;
     let kind = &all.iter().find(|integration| *integration.id == *id)?.kind;

@@ -132,7 +132,8 @@ pub async fn report(
 /// Commits results that were complete at `now`. Deliveries that had already left the outbox are reported as late.
 async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut results: Results, now: Time) {
     let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
-    // These come first: a planned notification precedes the queued events of its alert.
+    // The results of plans come first, because a planned notification precedes the queued events of its
+    // alert.
     for results in sized_parts(take(&mut results.planned), PlanResult::bytes) {
         let count = results.len();
         let now = replicated.planning.clock.wall();

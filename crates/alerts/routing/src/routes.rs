@@ -47,11 +47,11 @@ pub struct Routes {
 pub struct Integration {
     /// Unique within its receiver, such as `slack0`.
     pub id: Name,
-    /// Its list without `_configs`.
+    /// The name of the integration's list, without `_configs`.
     pub kind: String,
     pub send_resolved: bool,
     pub send_acknowledged: bool,
-    /// Its place in [`Routes::document`].
+    /// The integration's place in [`Routes::document`].
     pub path: Vec<String>,
 }
 
@@ -222,7 +222,7 @@ fn check_acknowledgements(settings: &Section<'_>, kind: &str, send_resolved: boo
 }
 
 fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
-    // So that the error for `slack_config` suggests `slack_configs`.
+    // These keys let the error for `slack_config` suggest `slack_configs`.
     receiver
         .keys()
         .filter(|key| key.ends_with("_config"))

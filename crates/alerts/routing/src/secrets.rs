@@ -7,7 +7,7 @@ use serde_json::Value;
 /// Stands for a secret in responses, errors and logs.
 pub const HIDDEN: &str = "(hidden)";
 
-/// What Alertmanager shows instead of a secret. Its tools accept it in place of a URL.
+/// The text that Alertmanager shows instead of a secret. Its tools accept it in place of a URL.
 const ALERTMANAGER_HIDDEN: &str = "<secret>";
 
 /// Keys that end like this hold secrets. So does any key of an HTTP header.

@@ -21,7 +21,7 @@ impl Display for Problem {
     }
 }
 
-/// What is wrong with a file. Only errors keep it from being applied.
+/// The errors and warnings of a file. Only errors keep it from being applied.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Findings {
     pub errors: Vec<Problem>,

@@ -26,7 +26,7 @@ pub enum Command {
     },
     /// Changes a task; a new id renames it and its anonymous topics.
     UpdateTask {
-        /// Its id before.
+        /// The task's ID before the change.
         id: Name,
         patch: TaskPatch,
         now: Time,
@@ -98,7 +98,7 @@ pub enum Command {
     /// Adds a member, or updates its addresses and version when it comes back. Another member with its name
     /// has lost its disk, and is removed.
     PutMember {
-        /// Its dates and status are set from `now` and from what is known of it.
+        /// The member's dates and status are set from `now` and from what is known of it.
         member: Member,
         now: Time,
     },
@@ -132,7 +132,7 @@ pub enum Command {
         continues: Option<Vec<(Name, Name)>>,
         /// Opaque to the catalog.
         definition: Vec<u8>,
-        /// Its anonymous topics and all their handlers.
+        /// The task's anonymous topics and all their handlers.
         topics: Vec<(Name, Vec<HandlerSpec>)>,
     },
     /// Stops a task everywhere; one that does not run is no error. Its topics stay open until they
@@ -154,7 +154,7 @@ pub enum Command {
     /// become its last event.
     ReplaceHandler {
         topic: Name,
-        /// Its id before.
+        /// The handler's ID before the change.
         id: Name,
         handler: HandlerSpec,
         now: Time,
@@ -337,8 +337,8 @@ pub enum Command {
     PutFluxRun {
         task: u64,
         run: FluxRun,
-        /// Its status and its member, as the proposer read them. Refused if either has changed since. `None`
-        /// for a new run.
+        /// The run's status and its member, as the proposer read them. Refused if either has changed since.
+        /// `None` for a new run.
         before: Option<(FluxStatus, Option<MemberId>)>,
     },
     /// Sets the state of an event that another server had, without any handler seeing it.

@@ -66,7 +66,7 @@ mod tests {
     use crate::Command;
     use crate::version::SUPPORTED;
 
-    /// Each has applied the command at index 1, with another result.
+    /// A catalog that has applied the command at index 1. Its result differs for each `table`.
     fn converted(table: &str) -> Catalog {
         let mut catalog = Catalog::new();
         catalog.set_version(OLDEST - 1);

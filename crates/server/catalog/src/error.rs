@@ -10,7 +10,7 @@ pub enum Rejection {
     TaskExists(String),
     #[error("no task exists")]
     NoTask(String),
-    /// It was disabled while it was being started.
+    /// The task was disabled while it was being started.
     #[error("task {0} was disabled in the meantime: enable it again")]
     Disabled(String),
     #[error("template {0} already exists")]

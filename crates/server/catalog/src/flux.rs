@@ -20,7 +20,7 @@ pub struct FluxTask {
     /// Name of the user who has defined it.
     pub owner: String,
     pub description: String,
-    /// It runs on its schedule.
+    /// The task runs on its schedule.
     pub active: bool,
     pub flux: String,
     /// This and the following are options in the script.
@@ -111,7 +111,7 @@ pub struct FluxRuns {
     pub completed: Time,
     /// The latest time whose run succeeded.
     pub succeeded: Option<Time>,
-    /// Those that are open, and the last that have ended.
+    /// The open runs, and the last ones that have ended.
     pub runs: BTreeMap<u64, FluxRun>,
 }
 

@@ -27,7 +27,8 @@ fn formats_are_unchanged() {
         samples.hint("StoredDelivery.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
 
-        // It refers to all of the dictionary. Another version of the library may compress differently.
+        // The sample refers to all of the dictionary. Another version of the library may compress
+        // differently.
         let text = codec::DICTIONARY.repeat(2);
         let is_read = |bytes: &[u8]| codec::decode::<String>("a text", bytes).is_ok_and(|read| read == text);
         samples.bytes("compression dictionary", codec::DICTIONARY.as_bytes());

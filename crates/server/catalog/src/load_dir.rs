@@ -61,9 +61,9 @@ struct History {
 /// The content of a file, compared with what members have loaded from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// No member has loaded it.
+    /// No member has loaded the file.
     New,
-    /// It is in force.
+    /// The file is in force.
     Current,
     /// Another member has loaded a newer one.
     Outdated,

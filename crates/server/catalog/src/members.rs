@@ -40,9 +40,9 @@ pub struct Member {
 pub enum MemberStatus {
     #[default]
     Alive,
-    /// It does not respond.
+    /// The member does not respond.
     Down,
-    /// It has announced its shutdown.
+    /// The member has announced its shutdown.
     Leaving,
 }
 

@@ -25,7 +25,7 @@ impl TaskKind {
 pub enum Status {
     #[default]
     Disabled,
-    /// It runs, or would if it had not failed.
+    /// The task runs, or would if it had not failed.
     Enabled,
 }
 
@@ -95,7 +95,7 @@ impl VarKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Var {
     pub kind: VarKind,
-    /// Its value in the API's JSON.
+    /// The variable's value in the API's JSON.
     #[serde(with = "json_text")]
     pub value: serde_json::Value,
     pub description: String,

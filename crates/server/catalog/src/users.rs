@@ -37,9 +37,9 @@ pub enum Permission {
     Api,
     ConfigApi,
     WritePoints,
-    /// What [`Permission::Api`] allows, as far as it changes nothing.
+    /// The requests of [`Permission::Api`] that change nothing.
     ReadApi,
-    /// What [`Permission::ReadApi`] allows, and acknowledging, resolving and silencing alerts.
+    /// The requests of [`Permission::ReadApi`], and acknowledging, resolving and silencing alerts.
     OnCall,
     /// Posting alerts, as Prometheus does.
     WriteAlerts,

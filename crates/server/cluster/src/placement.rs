@@ -25,7 +25,7 @@ pub struct Candidate {
     /// A member of weight 2 keeps twice as much as one of weight 1. A member of weight 0 keeps
     /// nothing, unless all living members have weight 0.
     pub weight: u32,
-    /// It keeps shards only where there are too few others, and leads none.
+    /// A witness keeps shards only where there are too few others, and leads none.
     pub witness: bool,
 }
 

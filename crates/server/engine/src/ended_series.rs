@@ -65,7 +65,7 @@ impl Engine {
         });
     }
 
-    /// Those of the times at which a scrape has failed. `None` if a member that may know of one does not respond.
+    /// The `times` at which a scrape has failed. `None` if a member that may know of one does not respond.
     async fn failed_scrapes(&self, times: Vec<Time>) -> Option<Vec<Time>> {
         let mut failed = self.inspector.targets.failed_scrapes(&times);
         let Responses { received, missing } = self.membership.call_all(&GetFailedScrapes(times)).await;

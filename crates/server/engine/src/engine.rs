@@ -233,7 +233,7 @@ impl Engine {
         }
 
         if let Some(isolated) = self.isolated_engine() {
-            // Its data is kept for the next start.
+            // The isolated engine's data is kept for the next start.
             Box::pin(isolated.stop(left(limit))).await;
         }
 

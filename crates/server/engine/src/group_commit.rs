@@ -89,7 +89,7 @@ struct OpenBatch {
     submitted: Shared<oneshot::Receiver<Arc<ShardCommits>>>,
 }
 
-/// What a batch waits for.
+/// The event that a batch waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wait {
     Window(Duration),

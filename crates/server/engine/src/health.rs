@@ -24,7 +24,7 @@ impl Engine {
         }
 
         if self.is_isolated() {
-            // It accepts writes without the cluster, so writers must not be sent elsewhere.
+            // An isolated member accepts writes without the cluster, so writers must not be sent elsewhere.
             health.warnings.append(&mut health.failures);
             health
                 .warnings

@@ -88,7 +88,7 @@ impl Engine {
                         .partition(|(event, _)| engine.catalog().deadline(&event.state.id).is_some());
                     receive(known).await?;
 
-                    // These are proposed separately, because their reserve may be full too.
+                    // These alerts are proposed separately, because their reserve may be full too.
                     new.retain(|(event, _)| engine.catalog().alerting().is_of_small_rule(event));
                     if !new.is_empty() {
                         match receive(new).await {
@@ -111,7 +111,7 @@ impl Engine {
         Some(if deadline > now { deadline } else { now + member::leases::TERM_MAX })
     }
 
-    /// What the latest points of firing alerts would report.
+    /// The events that the latest points of firing alerts would cause.
     pub async fn latest_values(&self, alerts: Vec<alerting::Alert>) -> alerting::plan::LatestValues {
         notifier::latest::fetch(&self.host, &*self.membership, alerts).await
     }

@@ -80,7 +80,7 @@ impl Engine {
         for task in starts {
             // The request that enabled it may start it concurrently; it must not lose its state again.
             let started = self.start_task(&task, PreviousRun::Same).await;
-            // It may have been disabled or deleted meanwhile.
+            // The task may have been disabled or deleted meanwhile.
             let is_enabled = self.catalog().task(&task.id).is_some_and(|now| now.status == Status::Enabled);
             if let Err(error) = started
                 && is_enabled
@@ -115,7 +115,7 @@ impl Engine {
 
     /// Starts a task in every shard. A failure is recorded in the task.
     async fn start_task(&self, task: &catalog::Task, before: PreviousRun<'_>) -> Result<(), TaskError> {
-        // It continues from the levels of its previous run.
+        // The task continues from the levels of its previous run.
         self.last_run_ended(&task.id).await;
         let started = self.try_start(task, before).await.map(drop);
         let error = started.as_ref().err().map_or_default(ToString::to_string);
@@ -251,7 +251,7 @@ impl Engine {
         self.check_disk_space()?;
         let inhibits = self.catalog().inhibitors().of_task(id).next().is_some();
         if inhibits || self.catalog().alerting().topics.has_firing(id) {
-            // Its inhibitions fade from the catalog's clock, which only commands with a time advance.
+            // The task's inhibitions fade from the catalog's clock, which only commands with a time advance.
             let now = shard::clock::wall();
             let limits = self.host.replicated.outbox_limits();
             self.propose(Command::PublishEvents { events: Vec::new(), now, limits }).await?;
@@ -261,7 +261,7 @@ impl Engine {
         let topics = end::open_topics(&self.catalog(), id);
         self.end_task(&id.into(), topics, index);
 
-        // It usually ends within this time, so that the client finds its topics closed.
+        // The task usually ends within this time, so that the client finds its topics closed.
         let _ = tokio::time::timeout(END_TIMEOUT, self.ending.ended(id)).await;
         Ok(())
     }

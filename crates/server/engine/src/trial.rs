@@ -22,11 +22,11 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The alerts at the end of a trial. An alert counts once in each of its topics.
 #[derive(Debug, Default)]
 pub struct Cutover {
-    /// They fire on both servers at the same level.
+    /// Alerts that fire on both servers at the same level.
     pub same: usize,
-    /// They fire here, and on the other server at another level or not at all.
+    /// Alerts that fire here, and on the other server at another level or not at all.
     pub different: usize,
-    /// They fire only on the other server.
+    /// Alerts that fire only on the other server.
     pub foreign: usize,
     /// The other server's topics with firing alerts that this cluster lacks. Nobody sends their recoveries.
     pub unknown_topics: Vec<String>,

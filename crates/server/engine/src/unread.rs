@@ -17,11 +17,11 @@ const DATABASES_MAX: usize = 1000;
 /// Why points reach no task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
-    /// They are further ahead of the server's clock than `[farad] future-limit` allows.
+    /// The points are further ahead of the server's clock than `[farad] future-limit` allows.
     FarAhead,
-    /// They name no retention policy, and the tasks of their database read another than the default.
+    /// The points name no retention policy, and the tasks of their database read another than the default.
     NoRetentionPolicy,
-    /// Their series are new, and there is no memory for the names of more.
+    /// The points' series are new, and there is no memory for the names of more.
     TooManySeries,
 }
 

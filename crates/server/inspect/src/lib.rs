@@ -26,7 +26,7 @@ use targets::{GetFailedScrapes, GetTargets, Targets};
 use tokio::runtime::Handle;
 use trends::Trends;
 
-/// What one member has observed.
+/// The observations of one member.
 pub struct Inspector {
     host: Arc<Host>,
     pub trends: Trends,

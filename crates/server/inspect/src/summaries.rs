@@ -63,7 +63,7 @@ pub struct TaskSummary {
     pub arrived: BTreeMap<usize, Activity>,
     /// By node, when it has emitted points of the matching groups. For an alert node, when it has received them.
     pub passed: BTreeMap<usize, Activity>,
-    /// Of the alert nodes, the worst first.
+    /// The groups of the alert nodes, the worst first.
     pub groups: Vec<GroupSummary>,
     /// All matching groups by their state.
     pub counts: BTreeMap<State, usize>,

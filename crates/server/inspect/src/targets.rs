@@ -14,7 +14,7 @@ const FAILED_SCRAPES_MAX: usize = 100_000;
 pub struct Scrape {
     pub scraper: String,
     pub address: String,
-    /// Those that the target's points get.
+    /// The tags that the target's points get.
     pub tags: BTreeMap<String, String>,
     /// The name of the member.
     pub member: String,
@@ -44,7 +44,7 @@ impl Call for GetFailedScrapes {
 #[derive(Default)]
 pub struct Targets {
     slots: Mutex<Vec<Weak<Slot>>>,
-    /// Their times, in the order of arrival.
+    /// The times of failed scrapes, in the order of arrival.
     failed_scrapes: Mutex<VecDeque<Time>>,
 }
 
@@ -77,7 +77,7 @@ impl Targets {
         }
     }
 
-    /// Those of the sorted `times` at which a scrape has failed.
+    /// Selects the sorted `times` at which a scrape has failed.
     pub fn failed_scrapes(&self, times: &[Time]) -> Vec<Time> {
         self.failed_scrapes.lock().iter().copied().filter(|time| times.binary_search(time).is_ok()).collect()
     }

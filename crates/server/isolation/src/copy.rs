@@ -136,7 +136,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
     for (index, command) in (catalog.applied() + 1..).zip(commands) {
-        // These cannot be rejected: the others are members, and this one remains.
+        // These commands cannot be rejected: the others are members, and this one remains.
         let _ = catalog.apply(index, &command);
     }
 

@@ -76,11 +76,11 @@ struct Span {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesCounts {
     pub complete: usize,
-    /// They have gaps.
+    /// Series with gaps.
     pub shared: usize,
-    /// They have stopped writing here.
+    /// Series that have stopped writing here.
     pub overdue: usize,
-    /// They have not written here for long enough.
+    /// Series that have not written here for long enough.
     pub unjudged: usize,
 }
 

@@ -13,7 +13,8 @@ use store::{Batch, Family, Format, State};
 /// Interval between checkpoints of alert traffic. Other changes are saved immediately.
 pub const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// So many changed alerts are saved early. A checkpoint locks the catalog, and needs about 2 KB of memory for each.
+/// The number of changed alerts that causes an early save. A checkpoint locks the catalog, and needs about 2
+/// KB of memory for each.
 pub const UNSAVED_ALERTS_MAX: usize = 1 << 14;
 
 /// Key of the checkpoint's position in the control group's log.
@@ -32,7 +33,7 @@ pub struct CatalogStore {
 
 #[derive(Default)]
 struct Writer {
-    /// It remains after a failed write.
+    /// The checkpoint that remains after a failed write.
     unwritten: Option<Checkpoint>,
     /// The indexes of the commands that the next checkpoint deletes.
     logged: Vec<u64>,

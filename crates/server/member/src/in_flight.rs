@@ -29,7 +29,7 @@ struct Watched {
 pub struct InFlightElsewhere {
     me: MemberId,
     by_loss: Mutex<BTreeMap<Loss, Watched>>,
-    /// It gets one item when a member loses its duties, and its receiver never blocks.
+    /// This channel gets one item when a member loses its duties, and its receiver never blocks.
     losses: OnceLock<mpsc::UnboundedSender<Loss>>,
 }
 

@@ -47,7 +47,7 @@ pub struct NotAccepted;
 #[derive(Clone, Copy)]
 pub struct Offer {
     pub identity: WriteId,
-    /// It may wait for the writes of other senders.
+    /// The write may wait for the writes of other senders.
     pub may_merge: bool,
 }
 
@@ -93,7 +93,7 @@ struct HeldWrites {
     commit: PendingCommit,
 }
 
-/// What a leader tracks only while members backfill.
+/// The state that a leader tracks only while members backfill.
 struct Backfill {
     /// Shared with the reader of the log, which must not hold up the intake.
     newest: Arc<Mutex<NewestTimes>>,

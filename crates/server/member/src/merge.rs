@@ -97,7 +97,7 @@ mod tests {
         points.into_values().collect()
     }
 
-    /// Its lines have gaps, where other shards got the points.
+    /// The write's lines have gaps, where other shards got the points.
     fn random_write(chance: &Chance, name: u64) -> Entry {
         let run = |(first, measurement): (u32, &str)| {
             let ordinals: Vec<u32> = (0..=chance.below(4) as u32).map(|line| first + 5 * line).collect();

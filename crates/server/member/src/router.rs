@@ -35,7 +35,7 @@ pub struct Points {
     pub directories: Directories,
     /// By shard.
     pub named: BTreeMap<u32, Vec<model::NamedWrite>>,
-    /// They are the batch of a commit window that has just ended, as have those of the other members.
+    /// The points are the batch of a commit window that has just ended, as have those of the other members.
     pub is_windowed: bool,
 }
 

@@ -8,7 +8,7 @@ use shard::reshard::reshard;
 use shard::tasks::Tasks;
 use store::{Batch, Family, State};
 
-/// It is in the checkpoint family, where it matches no shard's prefix.
+/// This key is in the checkpoint family, where it matches no shard's prefix.
 pub const KEY: &[u8] = b"shards";
 
 /// Present while the checkpoints are those of another number of shards: that number, and the index at which the new logs begin.

@@ -20,11 +20,11 @@ pub struct AppliedCommand {
 /// The response to a forwarded command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ProposeResponse {
-    /// It was applied, or rejected by the catalog.
+    /// The command was applied, or rejected by the catalog.
     Done(Result<AppliedCommand, String>),
     /// The receiver is not the leader. Carries a leader hint.
     NotLeader(Option<MemberId>),
-    /// It was not accepted; retry.
+    /// The command was not accepted; retry.
     Retry(String),
     /// Leadership was lost before the commit: it may or may not be applied.
     Unknown(String),
@@ -102,7 +102,7 @@ pub enum Order {
 /// The state that a change must reach before the caller continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SettleStage {
-    /// It applies to all points written from now on.
+    /// The change applies to all points written from now on.
     InForce,
     /// All earlier entries are processed, and their events are published.
     Published,

@@ -58,7 +58,7 @@ pub struct ShardRecovery {
     /// The name of the member that restarts the shard.
     pub member: String,
     pub source: RecoverySource,
-    /// What the recovery loses, as a sentence.
+    /// The data that the recovery loses, as a sentence.
     pub loses: String,
     /// The names of the shard's voters that are down. They are removed from the cluster permanently.
     pub removes: Vec<String>,
@@ -70,9 +70,9 @@ pub struct ShardRecovery {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RecoverySource {
-    /// It lacks at most the last entries.
+    /// The replica lacks at most the last entries.
     Voter,
-    /// It had not caught up.
+    /// The replica had not caught up.
     Partial,
     #[default]
     Empty,

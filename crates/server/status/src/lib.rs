@@ -86,7 +86,7 @@ pub struct Problem {
     /// Not serialized, because the encoding of this type between members is released.
     #[serde(skip)]
     pub subject: Option<Subject>,
-    /// It has ended or ends by itself, so nobody needs to act. Not serialized either.
+    /// The problem has ended or ends by itself, so nobody needs to act. Not serialized either.
     #[serde(skip)]
     pub is_informational: bool,
 }
@@ -164,13 +164,13 @@ pub struct MemberView {
     pub since: i64,
     /// Version of its program.
     pub version: String,
-    /// It votes in the control group.
+    /// The member votes in the control group.
     pub voter: bool,
     /// Shards of which it keeps a replica.
     pub replicas: u32,
     /// Shards that it leads.
     pub leads: u32,
-    /// It counts as alive, but did not respond to the reporting member.
+    /// The member counts as alive, but did not respond to the reporting member.
     pub silent: bool,
     /// Milliseconds by which its clock is ahead of the reporting member's clock.
     pub clock_ahead_ms: Option<i64>,
@@ -180,9 +180,9 @@ pub struct MemberView {
     pub influxdb: Vec<InfluxView>,
     /// The services that it cannot send alerts through.
     pub unusable_services: Vec<ServiceView>,
-    /// Its last period without quorum.
+    /// The member's last period without quorum.
     pub alone: Option<IsolationView>,
-    /// It is the reporting member.
+    /// Whether this is the reporting member.
     pub this: bool,
 }
 
@@ -210,10 +210,10 @@ pub struct IsolationView {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct ServiceView {
-    /// Its section in the configuration, or the kind of its handlers if there is none.
+    /// The service's section in the configuration, or the kind of its handlers if there is none.
     pub name: String,
     pub why: String,
-    /// It is disabled, so no alerts are queued for it.
+    /// The service is disabled, so no alerts are queued for it.
     pub off: bool,
     /// Up to 100 handlers that need it, as `TOPIC/HANDLER`.
     pub handlers: Vec<String>,
@@ -247,10 +247,10 @@ pub struct InfluxView {
 #[serde(rename_all = "kebab-case")]
 pub enum MemberStatus {
     Alive,
-    /// It does not respond.
+    /// The member does not respond.
     #[default]
     Down,
-    /// It was shut down gracefully.
+    /// The member was shut down gracefully.
     Left,
     /// The cluster is admitting it.
     Joining,
@@ -274,10 +274,10 @@ impl MemberStatus {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// It is not in the group.
+    /// The member is not in the group.
     #[default]
     None,
-    /// It receives the log, but does not vote.
+    /// The member receives the log, but does not vote.
     Learner,
     Follower,
     Candidate,
@@ -316,9 +316,9 @@ pub struct GroupView {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct ShardView {
-    /// Its number, from 0.
+    /// The shard's number, from 0.
     pub shard: u32,
-    /// Its Raft group.
+    /// The shard's Raft group.
     pub group: GroupView,
     /// UUIDs of the members that should keep a replica.
     pub wanted: Vec<String>,
@@ -352,7 +352,7 @@ pub struct GossipView {
     pub bytes_out: u64,
     /// Packets refused, by reason.
     pub rejected: BTreeMap<String, u64>,
-    /// Those of the last minutes.
+    /// The packets that were refused in the last minutes.
     pub rejected_lately: BTreeMap<String, u64>,
     /// Probes that got no response.
     pub probes_failed: u64,
@@ -366,7 +366,7 @@ pub struct GossipView {
 pub struct RpcView {
     /// Calls and streams refused, by reason.
     pub rejected: BTreeMap<String, u64>,
-    /// Those of the last minutes.
+    /// The calls and streams that were refused in the last minutes.
     pub rejected_lately: BTreeMap<String, u64>,
 }
 

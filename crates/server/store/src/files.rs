@@ -72,7 +72,7 @@ pub(crate) fn create_own_dir(path: &Path) -> Result<()> {
     let failed = |source| Error::io("read the permissions of", path, 0, source);
     let is_open = fs::metadata(path).map_err(failed)?.permissions().mode() & 0o077 != 0;
     if is_open && let Err(error) = fs::set_permissions(path, Permissions::from_mode(DIR_MODE)) {
-        // It belongs to another user, or the file system has no permissions. The data is usable.
+        // The directory belongs to another user, or the file system has no permissions. The data is usable.
         tracing::warn!(path = %path.display(), %error, "other users of this machine may read the data: run chmod 700 on the directory");
     }
     Ok(())

@@ -266,7 +266,7 @@ mod tests {
         marks.begin(2, 5, -50);
         marks.task(2, 42);
 
-        // It is not dropped, as when the process is killed.
+        // `marks` is not dropped, as when the process is killed.
         let (next, found) = Marks::open(path, 4).unwrap();
         let expected = [
             Mark { shard: 1, index: 0, task: 0, clock: 0 },

@@ -75,7 +75,7 @@ mod tests {
             assert_eq!(active, [None, Some(end), Some(end), None], "day {day}");
         }
 
-        // It begins in summer, so later windows are behind the fixed interval.
+        // The silence begins in summer, so later windows are behind the fixed interval.
         let silence = daily(15 * DAY + 7 * HOUR, 15 * DAY + 9 * HOUR);
         assert_eq!(silence.last_active(21 * DAY + 7 * HOUR), Some(20 * DAY + 10 * HOUR));
     }

@@ -1,4 +1,4 @@
-//! What a change or a notification adds to a tally.
+//! The amounts that a change or a notification adds to a tally.
 
 use crate::{Change, History};
 use model::Level;
@@ -30,7 +30,7 @@ impl Counts {
         Counts { notifications: count, savings: EXTENSIONS.map(saved), ..Counts::default() }
     }
 
-    /// Of a change in the history, with the notifications that it has had so far.
+    /// The counts of a change in the history, with the notifications that it has had so far.
     pub fn of_change(history: &History, number: u64, change: &Change) -> Counts {
         let notifications = history.deliveries(number);
         let mut earlier = history.before(number);

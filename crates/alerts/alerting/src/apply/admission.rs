@@ -34,9 +34,9 @@ struct Offer<'a> {
     alert: &'a Alert,
 }
 
-/// What a receiver has of an alert before an event.
+/// A receiver's knowledge of an alert before an event.
 struct ReceiverView {
-    /// Its level according to the log and the queue.
+    /// The alert's level according to the log and the queue.
     logged: Level,
     /// The level that it is assumed to have, counting a planned notification that may be in flight.
     assumed: Level,

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orphan {
     pub key: AlertKey,
-    /// It stays if it was reported again since.
+    /// The alert's revision when it was found. An alert that was reported again since then stays.
     pub revision: u64,
     /// Such as "its task was deleted".
     pub reason: String,

@@ -20,7 +20,7 @@ const CLOCK_TOLERANCE: Time = 60_000_000_000;
 /// An event on its way through topics.
 struct Publication<'a> {
     event: &'a Event,
-    /// What the topics' records share.
+    /// The alert that the topics' records share.
     alert: Alert,
     allocation: Allocation,
     /// Each topic gets the event once, whatever paths lead there, so it cannot circulate.
@@ -33,7 +33,7 @@ struct AdmittedDelivery {
     new: NewDelivery,
     /// See [`Alert::occurrence`].
     occurrence: u64,
-    /// What replaces the event's tags.
+    /// The tags that replace those of the event.
     tags: Option<TagSet>,
 }
 

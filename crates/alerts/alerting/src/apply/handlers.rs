@@ -17,7 +17,7 @@ impl Facts {
         self.swap_handler(topic, &spec.id, Some(handler.clone()));
         self.subscribe(topic, &handler);
 
-        // It inherits the queue of a deleted handler with its ID, which lacks the events since.
+        // The handler inherits the queue of a deleted handler with its ID, which lacks the events since.
         for delivery in self.outbox.of_lane(topic, &spec.id) {
             if let Some(key) = self.key_of(&delivery) {
                 self.fall_behind(&key, delivery.previous_level);
@@ -71,7 +71,7 @@ impl Facts {
         Ok(published)
     }
 
-    /// Its queued events are still delivered. A missing handler is no error.
+    /// Deletes a handler, whose queued events are still delivered. A missing handler is no error.
     pub fn delete_handler(&mut self, topic: &Name, id: &Name, context: ApplyContext) -> QueueChanges {
         if !self.handler(topic, id).is_some_and(|handler| handler.defined) {
             return QueueChanges::default();
@@ -141,7 +141,7 @@ fn checked(topic: &Name, spec: &HandlerSpec) -> Result<Handler, Error> {
     Ok(Handler::new(spec.clone())?.defined())
 }
 
-/// What identifies the summaries of a grouping `aggregate`.
+/// The options that identify the summaries of a grouping `aggregate`.
 fn grouping(handler: &Handler) -> Option<impl PartialEq + use<'_>> {
     let Role::Aggregate(role) = &handler.role else { return None };
     role.follows_alerts().then_some((&role.topic, &role.id, &role.by))

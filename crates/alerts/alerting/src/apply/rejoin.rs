@@ -61,7 +61,8 @@ impl Facts {
         self.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
     }
 
-    /// The same for one task's alert. A later event of another task with its ID says nothing about it.
+    /// Whether one task's alert awaits a backfill. A later event of another task with its ID says nothing
+    /// about it.
     pub(crate) fn alert_awaits_backfill(&self, topic: &Name, id: &Name, task: &str) -> bool {
         let Some(reported) = self.rejoins.get(topic, id).and_then(|unconfirmed| unconfirmed.reported) else {
             return false;

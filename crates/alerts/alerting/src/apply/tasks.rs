@@ -1,4 +1,4 @@
-//! What starting, stopping, renaming and deleting a task does to its topics and alerts.
+//! The effects of starting, stopping, renaming and deleting a task on its topics and alerts.
 
 use crate::hold::RELOAD_GRACE;
 use crate::record::Source;
@@ -14,7 +14,7 @@ pub enum TaskChange {
     Created(Name),
     Started {
         task: Name,
-        /// Its nodes begin without state.
+        /// The task's nodes begin without state.
         is_from_scratch: bool,
         /// The old and new names of the topics of a task that was running.
         renumbered: Option<Vec<(Name, Name)>>,
@@ -58,7 +58,7 @@ impl Facts {
                 self.set_task_state(&task, TaskState::Stopped);
             }
             TaskChange::Ended(task, topics) => {
-                // Its last events may have inhibited other alerts again.
+                // The task's last events may have inhibited other alerts again.
                 self.holds.release_inhibitors(&task, held_until, |_| true);
                 for topic in topics.iter() {
                     self.close_topic(topic);
@@ -182,7 +182,7 @@ impl Facts {
 
         for (old, new) in pairs() {
             if self.topics.get(new).is_some_and(|topic| topic.script_handlers().next().is_some()) {
-                // Its node is gone.
+                // The topic's node is gone.
                 self.close_topic(new);
                 self.set_aside(new);
             }

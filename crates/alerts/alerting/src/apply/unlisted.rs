@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 /// How the topics treat the alert of an event. All of them decide alike, so that the topics of a node agree.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Allocation {
-    /// It gets no new record.
+    /// The alert gets no new record.
     pub is_refused: bool,
-    /// Its level before the event, if only its source can know that.
+    /// The alert's level before the event, if only its source can know that.
     pub unlisted_level: Option<Level>,
 }
 

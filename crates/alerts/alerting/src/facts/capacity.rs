@@ -17,7 +17,7 @@ const SHARE_BYTES_MIN: u64 = 32 << 10;
 /// alerts, they have only the share of their topic.
 const RULES_MAX: usize = 500;
 
-/// What the memory of an alert is charged to.
+/// The account that is charged for the memory of an alert.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Account {
     Task(Name),

@@ -36,7 +36,8 @@ pub struct Groups {
 }
 
 impl Tree {
-    /// What routes and inhibition rules match. The derived label `task` enters no payload or group key.
+    /// The labels that routes and inhibition rules match. The derived label `task` enters no payload or group
+    /// key.
     fn matched_labels(&self, alert: &Alert) -> TagSet {
         self.with_derived(alert.routed_labels(&self.routes.severities), &alert.source.task)
     }

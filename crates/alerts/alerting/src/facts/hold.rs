@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 /// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover with it are never sent.
 pub const INHIBITOR_GRACE: Time = 2_000_000_000;
 
-/// The same after the inhibiting task was stopped. Kapacitor's CLI does that to reload it, and its next point inhibits again.
+/// Replaces [`INHIBITOR_GRACE`] after the inhibiting task was stopped. Kapacitor's CLI stops a task to reload
+/// it, and its next point inhibits again.
 pub const RELOAD_GRACE: Time = 60_000_000_000;
 
 /// Stored by number: new variants go to the end.
@@ -32,7 +33,7 @@ pub enum Hold {
     /// A rejoining member has reported the alert, and its points are not all processed. Or this member is isolated, and
     /// cannot confirm the state.
     Unconfirmed,
-    /// Its source has not reported since long downtime or a restore.
+    /// The alert's source has not reported since long downtime or a restore.
     Unreported,
 }
 

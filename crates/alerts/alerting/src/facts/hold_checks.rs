@@ -6,7 +6,7 @@ use crate::{Alert, Hold};
 use model::{Name, Time};
 
 impl Facts {
-    /// What withholds an alert from the event queues of a topic's handlers.
+    /// The hold that withholds an alert from the event queues of a topic's handlers.
     pub(crate) fn queue_hold(&self, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
         let acknowledgement = alert.ack.is_some().then_some(Hold::Acknowledged);
         acknowledgement
@@ -15,7 +15,7 @@ impl Facts {
             .or_else(|| self.fading_inhibitor_hold(alert, now))
     }
 
-    /// What withholds an alert from every receiver of a topic.
+    /// The hold that withholds an alert from every receiver of a topic.
     pub fn topic_hold(&self, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
         self.queue_hold(topic, alert, now)
             .or_else(|| self.stop_hold(alert))

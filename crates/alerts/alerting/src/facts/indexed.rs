@@ -16,7 +16,7 @@ pub type ChangedKeys<K> = indexmap::IndexSet<K, foldhash::fast::RandomState>;
 pub struct IndexedMap<K, V> {
     values: Slab<V>,
     slots: HashMap<K, usize>,
-    /// The same slots, so that iterating hashes nothing.
+    /// The slots in the order of their keys, so that iterating hashes nothing.
     sorted: BTreeMap<K, usize>,
 }
 

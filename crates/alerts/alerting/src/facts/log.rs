@@ -24,7 +24,7 @@ pub struct Receiver {
     pub handler: Name,
     /// The index of the latest delivery that the log no longer shows, because its alerts have ended.
     pub pruned: u64,
-    /// Its name in the routing tree, or `None` for a handler. Derived from `topic`.
+    /// The receiver's name in the routing tree, or `None` for a handler. Derived from `topic`.
     #[serde(skip)]
     routed_name: Option<Name>,
 }
@@ -83,7 +83,7 @@ pub enum KnownLevel {
     /// The topic's, once its queue is delivered, as far as it wants that level.
     #[default]
     Current,
-    /// It has missed an event, and has this level before its queue is delivered.
+    /// The receiver has missed an event, and has this level before its queue is delivered.
     Level(Level),
     /// Only a notification that is made after the command at this index settles it.
     Unknown(u64),

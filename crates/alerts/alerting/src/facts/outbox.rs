@@ -39,7 +39,7 @@ pub struct DroppedDelivery {
     pub event: Arc<Event>,
     /// The failure of the last attempt; empty without one.
     pub error: String,
-    /// It was never handed out: it waited for an aggregate.
+    /// The delivery was never handed out: it waited for an aggregate.
     pub waited: bool,
 }
 

@@ -21,7 +21,7 @@ pub fn fingerprint(id: &str, labels: &TagSet) -> u64 {
 /// The topic of the alerts that Farad raises about itself.
 pub const BUILT_IN: &str = "farad";
 
-/// What raises alerts: an alert node, an `aggregate`, another program or Farad itself. Its alerts share it.
+/// The origin of alerts: an alert node, an `aggregate`, another program or Farad itself. Its alerts share it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
     /// With the ID, it identifies an alert in a topic. Empty without a task, and for an imported alert until its node reports it.
@@ -97,7 +97,7 @@ pub struct Alert {
     pub revision: u64,
     pub origin: Origin,
     pub ack: Option<Box<Ack>>,
-    /// What held back its latest event.
+    /// The hold that withheld the alert's latest event.
     pub withheld: Option<Box<Hold>>,
 }
 
@@ -323,7 +323,7 @@ impl Alert {
         }
     }
 
-    /// What matchers see.
+    /// The labels that matchers see.
     pub fn labels<'a>(&'a self, topic: &'a str, severities: &'a Severities) -> Labels<'a> {
         let severity = if self.source.is_prometheus() { "" } else { severities.label(self.level()) };
         Labels {

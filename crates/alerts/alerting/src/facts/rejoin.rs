@@ -16,12 +16,12 @@ pub const REJOIN_MAX: Time = 600 * 1_000_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberMode {
     Normal,
-    /// It has lost quorum, and continues on a copy of the state.
+    /// The member has lost quorum, and continues on a copy of the state.
     Isolated {
         /// The index of the last command that it shares with the cluster.
         fork: u64,
     },
-    /// It has quorum, and the cluster is backfilling the points of a member that was isolated.
+    /// The member has quorum, and the cluster is backfilling the points of a member that was isolated.
     Rejoining,
 }
 
@@ -64,7 +64,7 @@ pub enum Report {
         alert: Box<Alert>,
         /// When a received alert ends unless it is renewed.
         deadline: Option<Time>,
-        /// What the topic's handlers have delivered.
+        /// The log entries of the topic's handlers for this alert.
         entries: Vec<(GroupKey, LogEntry)>,
     },
     Group(GroupKey, LogEntry),

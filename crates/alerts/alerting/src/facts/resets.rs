@@ -13,7 +13,8 @@ pub const RESETS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reset {
-    /// It applies to a node whose last event for the alert has this time. With `Time::MIN`, to one without an event since `begun`.
+    /// The reset applies to a node whose last event for the alert has this time. With `Time::MIN`, to one
+    /// without an event since `begun`.
     pub after: Time,
     pub level: Level,
     /// When the alert left OK.

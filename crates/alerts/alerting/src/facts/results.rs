@@ -1,4 +1,4 @@
-//! What a receiver's owner commits after it has acted on a plan.
+//! The results that a receiver's owner commits after it has acted on a plan.
 
 use crate::log::{Failure, GroupKey, ListedAlert, Listing};
 use alert_types::notes::HoldReason;
@@ -12,7 +12,7 @@ const LISTING_BYTES_MAX: u64 = 8 << 20;
 /// Approximate size of a [`HoldChange`].
 const HOLD_BYTES: u64 = 200;
 
-/// What a planned notification says.
+/// The content of a planned notification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Content {
     /// The index of the last command that the plan saw.
@@ -29,15 +29,15 @@ pub struct Content {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Delivered(Content),
-    /// It may have arrived: an attempt timed out, or the previous owner may have made one.
+    /// The notification may have arrived: an attempt timed out, or the previous owner may have made one.
     Uncertain(Content),
-    /// It is not retried, because its service is disabled or its attempts are used up.
+    /// The notification is not retried, because its service is disabled or its attempts are used up.
     Dropped(Content, DropReason, String),
     /// The receiver does not want it.
     Skipped(Content),
     /// The alert is to go to the handler's topic or window, if it still has this level.
     Forward(Level),
-    /// It is being retried or, with `None`, no longer needed.
+    /// The notification is being retried or, with `None`, no longer needed.
     Failing(Option<Failure>),
     /// The window of an `aggregate` that begins with this event is due.
     Summarize(DeliveryId),
@@ -53,9 +53,9 @@ pub enum Outcome {
 /// A hold has begun or ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldChange {
-    /// Of the change in the history that has given the alert its level.
+    /// The number of the change in the history that has given the alert its level.
     pub number: u64,
-    /// Of the recipients.
+    /// The topic of the recipients.
     pub topic: Name,
     pub reason: Option<HoldReason>,
     pub at: Time,

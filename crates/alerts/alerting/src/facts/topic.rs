@@ -36,13 +36,13 @@ pub struct Topic {
     counts: [usize; Level::ALL.len()],
     text_bytes: usize,
     other_bytes: usize,
-    /// Those of the script in its order, then the others by their IDs.
+    /// The script's handlers in its order, then the others by their IDs.
     pub(crate) handlers: Vec<Handler>,
     pub(crate) collected: u64,
     pub(crate) open: bool,
 }
 
-/// What is stored of a topic beside its alerts.
+/// The stored part of a topic, apart from its alerts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TopicDefinition {
     pub open: bool,

@@ -12,7 +12,7 @@ use routing::{Integration, Timing};
 /// How often the shards are asked whether the points of an unreported alert arrive again.
 const CONFIRMATION_POLL_INTERVAL: Time = 5_000_000_000;
 
-/// What an alert would be withheld from. Not every hold applies to every kind of notification.
+/// The kind of notification that an alert would be withheld from. Not every hold applies to every kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldScope {
     /// The event queues of the topic's handlers. A task's last events arrive after its stop, so the stop does not hold them.

@@ -9,7 +9,7 @@ use model::Name;
 use std::collections::BTreeSet;
 
 impl Alerting {
-    /// What has changed or was delivered in this isolated member after the command at `index`.
+    /// The alerts and deliveries that have changed in this isolated member after the command at `index`.
     pub fn reports_after(&self, index: u64) -> Vec<Report> {
         let index = index.max(self.rejoins.fork.unwrap_or(0));
         let is_new = |entry: &LogEntry| entry.sent.is_some_and(|sent| sent.index > index);

@@ -37,9 +37,9 @@ pub enum Writers {
     /// The member may still turn out to have all points.
     #[default]
     Unknown,
-    /// Their points have gaps, so they use other members too.
+    /// The writers' points have gaps, so they use other members too.
     Shared,
-    /// They no longer write here. That does not show that the member lacks any point from before.
+    /// The writers no longer write here. That does not show that the member lacks any point from before.
     Gone,
 }
 
@@ -47,7 +47,8 @@ pub enum Writers {
 #[derive(Clone, Debug)]
 pub(crate) struct Observation {
     at: Time,
-    /// What held the alert at the end of that command. An observation from within a hold does not show that the alert has outlasted it.
+    /// The alert's hold at the end of that command. An observation from within a hold does not show that the
+    /// alert has outlasted it.
     hold: Option<Hold>,
     /// The source has had to report to other members since then.
     is_interrupted: bool,
@@ -55,11 +56,11 @@ pub(crate) struct Observation {
 
 pub(crate) type Observations = BTreeMap<AlertKey, Observation>;
 
-/// What becomes of the queued events with a partial view. All others wait.
+/// The queued events that a member with a partial view sends or drops. All others wait.
 #[derive(Debug, Default)]
 pub struct QueueSelection {
     pub sendable: BTreeSet<DeliveryId>,
-    /// They must be dropped, before any later event of their alerts is sent.
+    /// These events must be dropped, before any later event of their alerts is sent.
     pub obsolete: Vec<DeliveryId>,
 }
 
@@ -285,7 +286,7 @@ impl Alerting {
         let level = delivery.event.state.level;
         let is_summary = !delivery.event.via.is_empty();
         if is_summary {
-            // It reports new alerts without a change of its own level.
+            // A summary reports new alerts without a change of its own level.
             return level != Level::Ok;
         }
 

@@ -13,7 +13,7 @@ pub enum Trigger {
     Alert(EventKey),
 }
 
-/// What is remembered of a group's last plan.
+/// The planner's record of a group's last plan.
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
     pub due: Option<Time>,
@@ -25,7 +25,7 @@ pub struct Watch {
     pub held_until: Option<Time>,
     /// See [`crate::plan::Context::released`].
     pub released: Option<Time>,
-    /// It has not been planned since this member became its owner.
+    /// The group has not been planned since this member became its owner.
     pub is_inherited: bool,
 }
 

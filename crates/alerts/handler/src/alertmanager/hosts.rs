@@ -68,7 +68,7 @@ fn at<'a>(document: &'a Value, path: &[String]) -> Option<&'a Value> {
 /// The secrets and hosts of an integration, with those that it inherits from `global`.
 #[derive(Default)]
 struct Integration<'a> {
-    /// Each has the place at which the file sets it.
+    /// The secrets, each with the place at which the file sets it.
     secrets: Vec<(Path, &'a Value)>,
     hosts: Hosts,
     /// The labels of routes may decide where it sends.

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// Which issues a search finds, beside the open ones.
 struct Search {
-    /// Those that were resolved this recently, to reopen them.
+    /// Issues that were resolved within this time are found too, to reopen them.
     reopen_within: Option<Duration>,
     wont_fix: Option<String>,
 }

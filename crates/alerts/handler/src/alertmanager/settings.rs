@@ -19,7 +19,7 @@ pub(super) struct Settings<'a> {
 }
 
 impl<'a> Settings<'a> {
-    /// The same for a nested section.
+    /// The settings of a nested section.
     pub fn with(&self, own: Section<'a>) -> Settings<'a> {
         Settings { own, ..*self }
     }

@@ -49,7 +49,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         agentid: s.kept("agent_id", "wechat.default.agent_id"),
     });
 
-    // It is used until the service refuses it.
+    // The token is used until the service refuses it.
     let token: Arc<Mutex<Option<String>>> = Arc::default();
     let service = Service { refusal, rules: rules(token.clone()), ..Service::new("post", &url, &[&secret]) };
     service.sender(s, move |group| {

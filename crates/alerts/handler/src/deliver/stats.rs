@@ -11,7 +11,7 @@ pub struct LaneStats {
     pub kind: Name,
     /// Deliveries that arrived.
     pub delivered: u64,
-    /// Those of them that arrived as a minimal notification, because the receiver refused their content.
+    /// Delivered notifications that arrived in minimal form, because the receiver refused their content.
     pub fallbacks: u64,
     /// Attempts that failed.
     pub failed: u64,

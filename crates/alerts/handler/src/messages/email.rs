@@ -28,7 +28,7 @@ pub(crate) struct Mail {
     pub from: String,
     pub to: Vec<String>,
     pub subject: String,
-    /// They replace those of the same names.
+    /// These headers replace those of the same names.
     pub headers: Vec<(String, String)>,
     pub text: Option<String>,
     pub html: Option<String>,

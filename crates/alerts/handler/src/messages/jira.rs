@@ -37,7 +37,7 @@ pub(crate) struct Fields {
     pub custom: Map<String, Value>,
 }
 
-/// What happens to an issue that exists.
+/// The change to an existing issue.
 #[derive(Default)]
 pub(crate) enum Change {
     #[default]

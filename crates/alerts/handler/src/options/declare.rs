@@ -18,7 +18,7 @@ pub struct OptionDef {
     pub about: &'static str,
     /// Another name that is accepted; empty without one.
     pub alias: &'static str,
-    /// Its strings are rendered as templates.
+    /// The option's strings are rendered as templates.
     pub is_template: bool,
     /// Redacts the value for API responses. `None` if the option is not a secret.
     pub hide: Option<fn(&Value) -> Value>,

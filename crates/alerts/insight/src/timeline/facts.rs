@@ -37,7 +37,8 @@ impl Finding<'_> {
         Finding { kind, at: None, stop, arrived: None, receiver: None, text: text.into(), note: None }
     }
 
-    /// What kept the change from a receiver at a time, unless it had arrived by then or before this happened.
+    /// The obstacle that kept the change from a receiver at a time, unless it had arrived by then or before
+    /// this happened.
     pub fn stop_at(&self, time: Time) -> Option<Stop> {
         let time = self.at.map_or(time, |at| at.max(time));
         self.stop.filter(|_| self.arrived.is_none_or(|arrived| arrived > time))

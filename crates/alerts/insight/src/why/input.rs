@@ -42,7 +42,7 @@ impl<'a> Walk<'a> {
         let latency = case.task.alert_lookback().1;
         for node in 1..case.task.names.len() {
             let emits = match case.summary.passed.get(&node) {
-                // It has a record of its input, and emits only events.
+                // An alert node has a record of its input, and emits only events.
                 _ if walk.node(node).downcast::<Alert>().is_some() => false,
                 Some(activity) if is_silent(activity, case.at, latency) => false,
                 // A window may still emit its remaining points.

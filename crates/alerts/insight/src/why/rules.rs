@@ -24,13 +24,13 @@ const SELECTORS_MAX: usize = 5;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum RuleScope {
     All,
-    /// Those for which the store has series that match.
+    /// The rules for which the store has series that match.
     Watching,
-    /// Those with an alert that matches. The store is not asked.
+    /// The rules with an alert that matches. The store is not asked.
     Active,
 }
 
-/// What is known of the rules of a group.
+/// The findings about the rules of a group.
 #[derive(Default)]
 pub(super) struct Findings {
     pub steps: Vec<Step>,
@@ -43,7 +43,7 @@ pub(super) struct Findings {
 struct Question<'a> {
     rule: &'a Rule,
     status: Option<&'a RuleStatus>,
-    /// Those that apply to the store's series, because the rule does not set their labels.
+    /// The matchers that apply to the store's series, because the rule does not set their labels.
     matchers: Vec<&'a (String, Matcher)>,
     store: &'a Store,
     /// The time of the data that the rule has seen.

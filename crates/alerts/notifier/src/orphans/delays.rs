@@ -18,7 +18,7 @@ const UNKNOWN_INTERVAL: Duration = Duration::from_mins(1);
 pub struct Delays {
     /// The window and pending period of each script. It is still needed after the task is deleted, as is an interval.
     times_to_fire: BTreeMap<Name, Duration>,
-    /// Of each rule group.
+    /// The interval of each rule group.
     intervals: BTreeMap<Name, Duration>,
 }
 

@@ -32,7 +32,7 @@ pub struct Candidate {
 }
 
 pub struct RuleAlert {
-    /// Of the rule.
+    /// The name of the rule.
     pub name: Name,
     pub tags: TagSet,
     /// The time of a result that has had the alert.

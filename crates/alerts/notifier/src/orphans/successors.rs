@@ -92,7 +92,7 @@ impl<'a> Contender<'a> {
         has_labels || (self.is_in_group_of(key) && !is_ruled_out)
     }
 
-    /// What this rule means for an alert. `is_successor` if its results have had a counterpart.
+    /// The meaning of this rule for an alert. `is_successor` if its results have had a counterpart.
     fn succession(&self, key: &AlertKey, alert: &RuleAlert, is_successor: bool) -> Succession {
         if !is_successor && !self.may_yield(key, alert) {
             return Succession::None;

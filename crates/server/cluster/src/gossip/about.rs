@@ -10,7 +10,7 @@ const TEXT_BYTES_MAX: usize = 263;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct About {
     pub id: MemberId,
-    /// Its host name, such as `kapacitor-1`.
+    /// The member's host name, such as `kapacitor-1`.
     pub name: String,
     /// Host and port of its gossip.
     pub gossip: String,

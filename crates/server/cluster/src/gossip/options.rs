@@ -95,7 +95,7 @@ pub(super) struct ValidOptions {
     pub cluster: String,
     pub timing: Timing,
     pub resolver: Arc<dyn Resolve>,
-    /// Its `gossip` is the advertised address.
+    /// This member's description, whose `gossip` is the advertised address.
     pub about: About,
 }
 

@@ -63,7 +63,7 @@ pub(super) enum Body<'a> {
 pub(super) struct Card {
     /// Generation of its identity (see `identity`).
     pub generation: u64,
-    /// Its cluster, empty if it has none.
+    /// The sender's cluster, empty if it has none.
     pub cluster: String,
     pub about: About,
 }

@@ -32,7 +32,7 @@ impl Load {
         Load { counts: vec![0; weights.len()], weights }
     }
 
-    /// The same members without any load.
+    /// A copy of these members without any load.
     pub fn emptied(&self) -> Load {
         Load::new(self.weights.clone())
     }

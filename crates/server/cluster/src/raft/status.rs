@@ -135,7 +135,8 @@ impl Group {
             _ if voters.iter().eq([&self.me()]) => None,
             ServerState::Leader => Some(match metrics.last_quorum_acked {
                 Some(acked) => acked.elapsed(),
-                // Its voters may be gone before their first acknowledgement. The election itself takes a while.
+                // The leader's voters may be gone before their first acknowledgement. The election itself
+                // takes a while.
                 None => self.last_leader_contact().lock().elapsed() / 3,
             }),
             _ => Some(self.last_leader_contact().lock().elapsed()),

@@ -139,7 +139,7 @@ impl Server {
         let Some(mut running) = running else { return };
         if tokio::time::timeout(self.grace, &mut running).await.is_err() {
             self.phase.send_replace(Phase::Cut);
-            // It cannot panic, and nobody else aborts it.
+            // The server's task cannot panic, and nobody else aborts it.
             let _ = running.await;
         }
     }

@@ -17,7 +17,7 @@ const RECENT_MAX: usize = 4096;
 /// The kernel's times of arrival are no more precise than this.
 const ARRIVAL_PRECISION: Duration = Duration::from_millis(50);
 
-/// What a member knows of the writes that are identical to a new one.
+/// A member's knowledge of the writes that are identical to a new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Original {
     /// The new write is not a retry.

@@ -206,7 +206,7 @@ impl Engine {
         }
 
         if renamed {
-            // Its topics are renamed too, so its pending events must be published first.
+            // The task's topics are renamed too, so its pending events must be published first.
             self.last_run_ended(id).await;
         }
 

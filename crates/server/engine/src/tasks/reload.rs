@@ -139,7 +139,7 @@ impl Engine {
         let is_left = |topic: &str| !now.iter().flat_map(|now| anonymous(now)).any(|now| now == topic);
         for (_, command) in commands.into_iter().filter(|(topic, _)| is_left(topic)) {
             if let Err(error) = self.propose(command).await {
-                // It is closed when the task stops.
+                // The topic is closed when the task stops.
                 tracing::warn!(%error, "cannot close the topic of an alert that is gone");
             }
         }

@@ -33,7 +33,7 @@ pub struct TaskView {
     pub missing: Vec<String>,
     /// The user-defined functions that scripts can use here.
     pub functions: Functions,
-    /// Its latest undelivered alerts. Empty in lists of tasks.
+    /// The task's latest undelivered alerts. Empty in lists of tasks.
     pub lost: Vec<(Change, LostDelivery)>,
     /// The statistics of its nodes over all members. With `None`, the local ones of `running` apply.
     gathered: Option<Vec<NodeStats>>,

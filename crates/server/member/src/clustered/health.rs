@@ -272,7 +272,7 @@ impl Member {
     pub fn health(&self) -> Health {
         let mut health = Health { failures: Vec::new(), warnings: self.disk_failures() };
         if self.is_disk_hung() {
-            // Its Raft groups block, so it cannot follow their leaders either.
+            // The member's Raft groups block, so it cannot follow their leaders either.
             health.failures.push(format!("this member cannot write to its disk: {FLUSHES_HANG}"));
         } else if self.no_quorum().is_some() || !*self.current.borrow() {
             health.failures.push(self.why_not_current());

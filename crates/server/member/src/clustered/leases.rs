@@ -14,13 +14,13 @@ const PROBATION_ROUNDS: u32 = 10;
 /// Each relapse extends the probation up to this length. A very slow disk has good spells of a few seconds.
 const PROBATION_ROUNDS_MAX: u32 = 120;
 
-/// What a member has shown in one round.
+/// A member's behavior in one round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
     Progress,
-    /// It did not respond, or does not apply the control log. That may pass.
+    /// The member did not respond, or does not apply the control log. That may pass.
     NoProgress,
-    /// It has reported that it cannot work.
+    /// The member has reported that it cannot work.
     Failure,
 }
 
@@ -37,7 +37,7 @@ struct Lease {
     missed: u32,
     /// Consecutive renewals.
     renewals: u32,
-    /// It was listed as stalled, and has not lasted the longest probation since.
+    /// The member was listed as stalled, and has not lasted the longest probation since.
     was_stalled: bool,
     /// How often its progress has stopped again in that time.
     relapses: u32,

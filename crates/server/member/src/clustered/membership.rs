@@ -94,7 +94,7 @@ impl Membership for Member {
             commits.push((shard, commit.boxed().shared()));
         }
 
-        // These come last, because their error states that the other shards have accepted their points.
+        // Lost shards come last, because their error states that the other shards have accepted their points.
         for (shard, _) in lost {
             commits.push((shard, ready(Err(WriteError::Lost(shard))).boxed().shared()));
         }

@@ -34,13 +34,14 @@ pub struct GetReport;
 pub struct Report {
     /// The shards that it leads and commits points for.
     pub accepting: Vec<u32>,
-    /// Its replicas of these shards are closed, stopped or damaged, or have not caught up since it started. Or its
-    /// catalog is not up to date. Includes `CONTROL_GROUP` while it does not apply that group's log.
+    /// The member's replicas of these shards are closed, stopped or damaged, or have not caught up since it
+    /// started. Or its catalog is not up to date. Includes `CONTROL_GROUP` while it does not apply that
+    /// group's log.
     pub catching_up: Vec<u32>,
-    /// Its replicas of these shards have no log, and do not vote until a leader has filled them.
+    /// The member's replicas of these shards have no log, and do not vote until a leader has filled them.
     pub empty: Vec<u32>,
     pub disk_failure: Option<String>,
-    /// It runs its shards in isolation, and so leads none for the cluster.
+    /// The member runs its shards in isolation, and so leads none for the cluster.
     pub isolated: bool,
     /// The peers that it reaches only through a relay, with that relay.
     pub relays: Vec<(MemberId, MemberId)>,

@@ -69,7 +69,8 @@ impl Member {
 
         loop {
             if waits_for_merge {
-                // These can cause notifications, so those that this member sent while isolated must be merged first.
+                // These commands can cause notifications, so those that this member sent while isolated must
+                // be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
 

@@ -35,7 +35,8 @@ pub struct ReplicaState {
     /// Term and index of the last entry.
     last: Option<(u64, u64)>,
     electorates: Vec<BTreeSet<MemberId>>,
-    /// It leads with a quorum. A follower cannot know that: a leader without quorum still sends heartbeats.
+    /// The replica leads with a quorum. A follower cannot know that: a leader without quorum still sends
+    /// heartbeats.
     leads: bool,
 }
 

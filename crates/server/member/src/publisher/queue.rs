@@ -11,9 +11,9 @@ use tokio::sync::oneshot;
 
 pub struct RunEvent {
     pub event: Arc<Event>,
-    /// Of its task's run.
+    /// The revision of the run of the event's task.
     pub revision: u64,
-    /// Of the leader that made it.
+    /// The term of the leader that made the event.
     pub term: u64,
     /// The number of earlier refreshes of its alert that it replaces.
     pub superseded: u32,

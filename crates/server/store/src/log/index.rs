@@ -94,7 +94,7 @@ impl Index {
         let group = self.groups.entry(group).or_default();
         if group.slots.is_empty() {
             if index != group.first {
-                // Those before the gap may never have been committed.
+                // The entries before the gap may never have been committed.
                 group.past.clear();
             }
             group.first = index;

@@ -18,7 +18,7 @@ impl Survey<'_> {
         let mut incident = self.entry.incident();
         if reason == Reason::Acknowledged {
             incident.acknowledgement = Acknowledgement::Sent;
-            // It reports no recoveries, so they stay due.
+            // An acknowledgement reports no recoveries, so they stay due.
             alerts.retain(|(_, listed)| listed.alert.ends.is_none());
         } else if self.has_unheld() {
             incident = incident.paged();

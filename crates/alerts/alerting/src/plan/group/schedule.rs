@@ -13,7 +13,8 @@ use routing::Integration;
 const PEER_LEAD_MAX: Time = 60_000_000_000;
 
 impl Survey<'_> {
-    /// What is due first, and when. Among those that are due together, the order below decides.
+    /// The earliest notification that is due, with its time. Among those that are due together, the order
+    /// below decides.
     pub fn next_due(&self, integration: &Integration) -> Option<(Time, Reason)> {
         let now = self.context.now;
         let defers_correction = self.defers_correction();

@@ -32,7 +32,7 @@ pub(super) struct CurrentAlert<'a> {
     pub alert: &'a Alert,
     pub labels: TagSet,
     pub hold: Option<Hold>,
-    /// What the receiver has of it.
+    /// The alert as the receiver's last notification listed it.
     pub listed: Option<&'a ListedAlert>,
 }
 
@@ -43,11 +43,12 @@ pub(super) struct FormerAlert<'a> {
 }
 
 pub(super) enum Fate<'a> {
-    /// Its end would be a false recovery. Without a hold, an edit or a higher level has routed it elsewhere.
+    /// The alert is firing, so ending it would be a false recovery. Without a hold, an edit or a higher level
+    /// has routed it elsewhere.
     Firing(Option<Hold>),
     /// With the alert's next state, unless its topic has forgotten it.
     Ended(Option<&'a Alert>),
-    /// Its rule sends no recoveries.
+    /// The alert's rule sends no recoveries.
     EndedSilently,
 }
 
@@ -198,8 +199,9 @@ fn current_alerts<'a>(
 
         let listed = entry.listed_alert(id);
         let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now).or_else(|| {
-            // It must not page together with a confirmed alert of its group. One that the last notification had stays listed,
-            // or its confirmation would page again. No source reports a summary.
+            // An unconfirmed alert must not page together with a confirmed alert of its group. One that the
+            // last notification had stays listed, or its confirmation would page again. No source reports a
+            // summary.
             if listed.is_none_or(|listed| !listed.is_confirmed)
                 && !alert.source.is_summary()
                 && let Some(hold) = context.downtime_hold(state, alert)

@@ -9,7 +9,7 @@ use pipeline::node::needs::Source;
 /// Measurements that agents write all the time, so that their absence is no rare event.
 const PERIODIC: [&str; 8] = ["cpu", "disk", "diskio", "mem", "net", "processes", "system", "up"];
 
-/// The same for metrics of the node exporter.
+/// The node exporter writes the metrics with this prefix all the time.
 const PERIODIC_PREFIX: &str = "node_";
 
 const KEEPING_FIELDS: [&str; 4] = ["from", "groupBy", "where", "window"];

@@ -25,11 +25,11 @@ pub(super) struct SuspectJoin {
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Suspicion {
-    /// It has emitted nothing.
+    /// The join has emitted nothing.
     Silent,
-    /// It has emitted nothing, but its points may be waiting for partners that come much later.
+    /// The join has emitted nothing, but its points may be waiting for partners that come much later.
     Shifted,
-    /// It has emitted batches, which may all have been empty.
+    /// The join has emitted batches, which may all have been empty.
     EmptyBatches,
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Legacy {
     pub group: Name,
     /// The topics or an earlier group with the same id knew its level.
     pub found: bool,
-    /// It inhibits other alerts.
+    /// The alert inhibits other alerts.
     pub inhibits: bool,
     /// The last event that the topics got of it has a level other than OK.
     pub open: bool,
@@ -47,7 +47,7 @@ impl EndedGroups {
         }
     }
 
-    /// Of two levels, one may be an outdated copy. The lower one may repeat an alert, but suppresses none.
+    /// One of two levels may be an outdated copy. The lower one may repeat an alert, but suppresses none.
     pub fn copy_levels(&mut self, from: &EndedGroups) {
         for (group, known) in &from.groups {
             self.groups.entry(group.clone()).and_modify(|own| *own = (*own).min(*known)).or_insert(*known);

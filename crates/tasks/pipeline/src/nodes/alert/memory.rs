@@ -94,7 +94,7 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
     },
 };
 
-/// What an alert node has made of a group.
+/// An alert node's verdict on a group.
 pub(crate) enum Standing {
     Ok,
     Pending { since: Time },
@@ -138,7 +138,7 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     }
 }
 
-/// What only some alerts need. The first two variants have the bytes of an `Option<History>`.
+/// The state that only some alerts need. The first two variants have the bytes of an `Option<History>`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 enum Extra {
     #[default]

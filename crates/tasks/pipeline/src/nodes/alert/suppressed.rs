@@ -18,7 +18,7 @@ pub(super) struct SuppressedPoint {
     pub fields: Vec<(Name, Value)>,
     /// The alert's ID, rendered for the first request.
     pub id: OnceCell<Option<String>>,
-    /// Its rows have tags instead of series numbers, which the shard may reuse.
+    /// The batch's rows have tags instead of series numbers, which the shard may reuse.
     batch: Option<Box<Batch>>,
     memory: Option<Reservation>,
 }
@@ -28,7 +28,7 @@ pub(super) struct SuppressedPoint {
 pub(super) enum Search {
     #[default]
     Unvisited,
-    /// Its next point is kept even if the memory for traces is full, as it usually is after a flood.
+    /// The group's next point is kept even if the memory for traces is full, as it usually is after a flood.
     NeedsPoint,
     Listed,
 }

@@ -141,7 +141,7 @@ fn render(template: &Template, data: &dyn Object, scratch: &mut String) -> Resul
 
 struct ServerInfo {
     server: Server,
-    /// Its JSON in HTML text, which is the same in the details of all events.
+    /// The server information's JSON in HTML text, which is the same in the details of all events.
     in_html: String,
 }
 

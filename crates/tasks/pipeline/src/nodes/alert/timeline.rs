@@ -26,7 +26,7 @@ pub(super) enum Arrival {
     InOrder,
     /// The time since the previous point was not observed.
     AfterGap,
-    /// Its series has had a newer point, or it is a whole gap behind its group.
+    /// The point's series has had a newer point, or it is a whole gap behind its group.
     Late,
 }
 

@@ -11,7 +11,7 @@ use model::{Column, Data, Level, Rows, Time, Value};
 use std::sync::Arc;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
-/// What an alert compares, and its thresholds.
+/// The value that an alert compares, and its thresholds.
 #[derive(Clone, Debug)]
 pub struct Thresholds {
     pub value: Arc<Expr>,
@@ -222,7 +222,7 @@ impl WatchedValue {
             Operand::Number(_) => None,
             Operand::Field(name) => rows.column(name).cloned(),
             Operand::Computed(lambda) => {
-                // Its binding follows those of the conditions.
+                // The lambda's binding follows those of the conditions.
                 let mut binding = states.take_binding(SLOTS);
                 let mut values = Column::default();
                 let mut errors = Errors::new();

@@ -14,7 +14,7 @@ use std::sync::PoisonError;
 /// Which points of an entry an alert skips.
 #[derive(Clone, Copy)]
 pub(super) enum SkippedPoints {
-    /// Those that a writer has repeated to this isolated member.
+    /// The points that a writer has repeated to this isolated member.
     Resent,
     BeforeLastEvent,
     All,
