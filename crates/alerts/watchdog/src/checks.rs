@@ -91,25 +91,26 @@ pub async fn tasks(engine: &Engine) -> Vec<Finding> {
 
 /// Sources that exceed their share of the memory for alerts.
 pub fn floods(catalog: &Catalog) -> Vec<Finding> {
-    let finding = |account: &Account| {
-        let subject = match account {
-            Account::Task(task) => ("task", &**task),
-            Account::Topic(topic) => ("source_topic", &**topic),
-        };
+    catalog.alerting().floods().map(|account| flood(catalog, account)).collect()
+}
 
-        let mut message = format!(
-            "{account} has too many firing alerts: new ones reach handlers, but are not listed or routed"
-        );
-        if *account == Account::Topic(catalog::received::RECEIVED.into())
-            && let Some(rule) = catalog.alerting().largest_rule()
-        {
-            message = format!("{message}; its largest rule is {rule}");
-        }
-
-        let advice = "remove tags with many values from the rule's alerts, resolve those that cannot recover, or add memory";
-        Finding::new(FindingKind::AlertsUnlisted, &[subject], Level::Critical, &message, advice)
+fn flood(catalog: &Catalog, account: &Account) -> Finding {
+    let subject = match account {
+        Account::Task(task) => ("task", &**task),
+        Account::Topic(topic) => ("source_topic", &**topic),
     };
-    catalog.alerting().floods().map(finding).collect()
+
+    let mut message = format!(
+        "{account} has too many firing alerts: new ones reach handlers, but are not listed or routed"
+    );
+    if *account == Account::Topic(catalog::received::RECEIVED.into())
+        && let Some(rule) = catalog.alerting().largest_rule()
+    {
+        message = format!("{message}; its largest rule is {rule}");
+    }
+
+    let advice = "remove tags with many values from the rule's alerts, resolve those that cannot recover, or add memory";
+    Finding::new(FindingKind::AlertsUnlisted, &[subject], Level::Critical, &message, advice)
 }
 
 /// Handlers whose deliveries are being retried, or were dropped within `window`.

@@ -16,16 +16,14 @@ use std::collections::BTreeSet;
 /// Begins the ID of the alert that a member raises about its isolation.
 const ISOLATED: &str = "isolated:member=";
 
-/// The measurement of the `stats` node. Its points come from the clock, so no backfill reproduces them.
-const COUNTS: &str = "stats";
-
 impl Facts {
     /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
     pub fn isolate(&mut self, member: &Name, context: ApplyContext) -> QueueChanges {
         self.rejoins.fork = Some(self.revision - 1);
         self.rejoins.members.clear();
 
-        // Another member was rejoining, and knows better of these.
+        // These alerts await another member's backfill, which will not reach an isolated member. They stay
+        // unconfirmed, or this member would send an outdated level.
         let awaited =
             self.rejoins.unconfirmed.iter().filter(|((topic, id), _)| self.awaits_backfill(topic, id));
         let awaited: Vec<_> = awaited.map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
@@ -157,7 +155,7 @@ impl Facts {
 
         let is_derived = (alert.source.task.is_empty() || alert.origin == Origin::Escalated)
             && !alert.source.is_built_in();
-        let is_deadman = !is_derived && *alert.source.measurement == *COUNTS;
+        let is_deadman = !is_derived && alert.source.is_deadman();
         let is_adopted = (is_derived || is_deadman) && self.is_later(topic, alert) && alert.revision > fork;
         if is_adopted && is_deadman {
             self.reset_node(topic, &id, alert);

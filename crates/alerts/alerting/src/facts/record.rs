@@ -156,6 +156,11 @@ impl Source {
         !self.via.is_empty()
     }
 
+    /// Whether its points come from a `stats` node. The clock makes them, so no backfill reproduces them.
+    pub fn is_deadman(&self) -> bool {
+        *self.measurement == *"stats"
+    }
+
     /// Whether another program sends its alerts through the Alertmanager API.
     pub fn is_received(&self) -> bool {
         self.task.is_empty() && *self.topic == *RECEIVED

@@ -6,7 +6,7 @@ use crate::outbox::SUMMARY_BYTES_MAX;
 use crate::results::Outcome;
 use crate::subscription::Subscription;
 use crate::{Alerting, Hold};
-use alert_types::Role;
+use alert_types::{Aggregate, Role};
 use model::Time;
 
 pub(super) fn plan(
@@ -25,15 +25,28 @@ pub(super) fn plan(
 
     let due = match &subscription.handler.role {
         Role::Aggregate(role) if state.outbox.lanes.get(&lane)?.bytes <= SUMMARY_BYTES_MAX => {
-            // A clock that is ahead by less than the interval only delays a summary. Ignoring it would send one for each event.
-            let plausible = |time: Time| {
-                context.plausible(time.saturating_sub(role.interval)).saturating_add(role.interval)
-            };
-            let last = if role.wait.is_some() { state.outbox.closed.get(&lane) } else { None };
-            let earliest = last.map_or(Time::MIN, |last| plausible(*last).saturating_add(role.interval));
-            plausible(first.created).saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
+            summary_due(role, first.created, state.outbox.closed.get(&lane).copied(), context)
         }
         _ => context.plausible(first.created),
     };
     Some(context.at(due, Reason::Queued, || Action::Record(Outcome::Summarize(first.id))))
+}
+
+/// When the next summary is due, given the times of the oldest queued event and of the last summary.
+fn summary_due(
+    role: &Aggregate,
+    first_event: Time,
+    last_summary: Option<Time>,
+    context: Context<'_>,
+) -> Time {
+    // A clock that is ahead by less than the interval only delays a summary. Ignoring it would send one for each event.
+    let plausible =
+        |time: Time| context.plausible(time.saturating_sub(role.interval)).saturating_add(role.interval);
+    let Some(wait) = role.wait else {
+        return plausible(first_event).saturating_add(role.interval);
+    };
+
+    let after_wait = plausible(first_event).saturating_add(wait);
+    let after_interval = last_summary.map_or(Time::MIN, |last| plausible(last).saturating_add(role.interval));
+    after_wait.max(after_interval)
 }

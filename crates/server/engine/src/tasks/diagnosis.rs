@@ -145,25 +145,24 @@ fn without_receiver(catalog: &Catalog, task: &Task) -> Vec<String> {
         return Vec::from_iter(lacks_receiver.then(|| advice.to_owned()));
     }
 
-    let diagnosis = |alert: &pipeline::task::AlertTopics| {
-        let node = &task.graph.nodes[task.names.iter().position(|name| **name == *alert.node)?];
-        if alert.anonymous.is_some() || !node.children.is_empty() || node.definition.is_known_by_name() {
-            return None;
-        }
+    task.alerts.iter().filter_map(|alert| missing_receiver(catalog, task, alert)).collect()
+}
 
-        let name = &alert.node;
-        match alert.named.as_deref() {
-            None => {
-                Some(format!("{name} notifies nobody: give it a handler, or a .topic() that has handlers"))
-            }
-            Some(topic) if has_receiver(catalog, topic) => None,
-            Some(topic) => Some(format!(
-                "{name} notifies nobody: no handler of the topic {topic:?} leads to a receiver; add one with kapacitor \
+fn missing_receiver(catalog: &Catalog, task: &Task, alert: &pipeline::task::AlertTopics) -> Option<String> {
+    let node = &task.graph.nodes[task.names.iter().position(|name| **name == *alert.node)?];
+    if alert.anonymous.is_some() || !node.children.is_empty() || node.definition.is_known_by_name() {
+        return None;
+    }
+
+    let name = &alert.node;
+    match alert.named.as_deref() {
+        None => Some(format!("{name} notifies nobody: give it a handler, or a .topic() that has handlers")),
+        Some(topic) if has_receiver(catalog, topic) => None,
+        Some(topic) => Some(format!(
+            "{name} notifies nobody: no handler of the topic {topic:?} leads to a receiver; add one with kapacitor \
                  define-topic-handler"
-            )),
-        }
-    };
-    task.alerts.iter().filter_map(diagnosis).collect()
+        )),
+    }
 }
 
 fn has_receiver(catalog: &Catalog, topic: &str) -> bool {

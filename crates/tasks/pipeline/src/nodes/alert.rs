@@ -11,9 +11,9 @@ pub(crate) mod id_tags;
 mod inhibiting;
 mod levels;
 mod marks;
-mod memory;
 mod operator;
 mod scope;
+mod state;
 mod suppressed;
 pub(crate) mod templates;
 #[cfg(test)]
@@ -24,7 +24,7 @@ mod watched;
 
 pub use conflict::CONFLICT;
 pub use gaps::DataGap;
-pub(crate) use memory::{Standing, continue_clocks, standing};
+pub(crate) use state::{Standing, continue_clocks, standing};
 pub use watched::Thresholds;
 
 use crate::args::{Args, ArgumentError, Duration};
@@ -38,9 +38,9 @@ use gaps::GapLog;
 use handlers::{InlineKind, Receiver, ScriptHandler};
 use inhibiting::InhibitingOperator;
 use marks::Marks;
-use memory::Flapping;
 use model::{Event, Level, Name};
 use prometheus_rules::RuleKey;
+use state::Flapping;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tick::ast::Expr;

@@ -1,45 +1,51 @@
 //! Output that InfluxDB's subscription sends back to the task that wrote it.
 
 use effects::clusters::Clusters;
-use model::Name;
 use pipeline::Task;
+use pipeline::node::needs::Source;
 use pipeline::nodes::from::From;
 use pipeline::nodes::influxdb_out::InfluxDbOut;
 
 /// A filter on the way may tell the output from the input, so only paths without one get a warning.
 pub(super) fn own_output(task: &Task, clusters: &Clusters) -> Vec<String> {
-    let nodes = &task.graph.nodes;
-    let diagnosis = |at: usize| {
-        let output = nodes[at].downcast::<InfluxDbOut>()?;
-        let above = task.graph.above(at);
-        let filters = |at: &usize| {
-            nodes[*at].kind.name == "where"
-                || nodes[*at].downcast::<From>().is_some_and(|from| from.filter.is_some())
-        };
-        if above.iter().any(filters) {
-            return None;
-        }
+    (0..task.graph.nodes.len()).filter_map(|at| feedback(task, clusters, at)).collect()
+}
 
-        let subscribed = clusters.find(nodes[at].definition.influxdb()?).ok()?.subscriptions.as_ref()?;
-        let is_forwarded = |(db, rp): &&(Name, Name)| output.writes_to(db, rp) && subscribed.selects(db, rp);
-        let is_renamed = above.iter().any(|at| matches!(nodes[*at].kind.name, "join" | "union"));
-        let (db, rp) = task.dbrps.iter().filter(is_forwarded).find(|(db, rp)| {
-            let mut sources = task.sources.iter().filter(|source| above.contains(&source.node));
-            sources.any(|source| {
-                let is_read = match (source.measurement.as_deref(), output.measurement()) {
-                    (None, _) => true,
-                    (Some(_), None) => !is_renamed,
-                    (Some(read), Some(written)) => read == written,
-                };
-                is_read && source.reads_from(db, rp)
-            })
-        })?;
+fn feedback(task: &Task, clusters: &Clusters, at: usize) -> Option<String> {
+    let node = &task.graph.nodes[at];
+    let output = node.downcast::<InfluxDbOut>()?;
+    let above = task.graph.above(at);
+    if above.iter().any(|at| is_filter(task, *at)) {
+        return None;
+    }
 
-        Some(format!(
-            "{} writes what this task reads from {db:?}.{rp:?}, so InfluxDB sends the output back as input; write to \
-             another measurement or retention policy",
-            task.names[at]
-        ))
-    };
-    (0..nodes.len()).filter_map(diagnosis).collect()
+    let subscribed = clusters.find(node.definition.influxdb()?).ok()?.subscriptions.as_ref()?;
+    let mut forwarded =
+        task.dbrps.iter().filter(|(db, rp)| output.writes_to(db, rp) && subscribed.selects(db, rp));
+
+    let is_renamed = above.iter().any(|at| matches!(task.graph.nodes[*at].kind.name, "join" | "union"));
+    let sources = task.sources.iter().filter(|source| above.contains(&source.node));
+    let readers: Vec<&Source> =
+        sources.filter(|source| reads_measurement(source, output, is_renamed)).collect();
+    let (db, rp) = forwarded.find(|(db, rp)| readers.iter().any(|source| source.reads_from(db, rp)))?;
+
+    Some(format!(
+        "{} writes what this task reads from {db:?}.{rp:?}, so InfluxDB sends the output back as input; write to \
+         another measurement or retention policy",
+        task.names[at]
+    ))
+}
+
+fn is_filter(task: &Task, at: usize) -> bool {
+    let node = &task.graph.nodes[at];
+    node.kind.name == "where" || node.downcast::<From>().is_some_and(|from| from.filter.is_some())
+}
+
+/// `is_renamed` if a node between the two may give the points another measurement.
+fn reads_measurement(source: &Source, output: &InfluxDbOut, is_renamed: bool) -> bool {
+    match (source.measurement.as_deref(), output.measurement()) {
+        (None, _) => true,
+        (Some(_), None) => !is_renamed,
+        (Some(read), Some(written)) => read == written,
+    }
 }

@@ -12,30 +12,31 @@ pub(super) const METRIC_NAME: &str = "__name__";
 /// The `from` nodes whose points have none of the grouping tags, or a misspelled one. One absent tag of several often does
 /// no harm.
 pub(super) fn absent_tags(evidence: &Evidence<'_>) -> Vec<String> {
+    evidence.task.sources.iter().filter_map(|source| absent_tag(evidence, source)).collect()
+}
+
+fn absent_tag(evidence: &Evidence<'_>, source: &pipeline::node::needs::Source) -> Option<String> {
     let task = evidence.task;
-    let diagnosis = |source: &pipeline::node::needs::Source| {
-        let grouping = &task.operators[source.node].as_ref()?.by_out.tags;
-        evidence.samples(source).next()?;
-        let known: Vec<&Name> = evidence.samples(source).flat_map(|sample| sample.tags.keys()).collect();
-        let absent: Vec<&Name> = grouping.iter().filter(|tag| !known.contains(tag)).collect();
-        let node = &task.names[source.node];
+    let grouping = &task.operators[source.node].as_ref()?.by_out.tags;
+    evidence.samples(source).next()?;
+    let known: Vec<&Name> = evidence.samples(source).flat_map(|sample| sample.tags.keys()).collect();
+    let absent: Vec<&Name> = grouping.iter().filter(|tag| !known.contains(tag)).collect();
+    let node = &task.names[source.node];
 
-        let typo = absent.iter().find_map(|tag| Some((tag, known.iter().find(|known| is_typo(tag, known))?)));
-        if let Some((tag, near)) = typo {
-            return Some(format!("{node} groups by {tag:?}, which no point has; did you mean {near:?}?"));
-        }
+    let typo = absent.iter().find_map(|tag| Some((tag, known.iter().find(|known| is_typo(tag, known))?)));
+    if let Some((tag, near)) = typo {
+        return Some(format!("{node} groups by {tag:?}, which no point has; did you mean {near:?}?"));
+    }
 
-        let others: Vec<&str> = known.iter().map(|tag| &***tag).filter(|tag| *tag != METRIC_NAME).collect();
-        if absent.len() != grouping.len() || others.is_empty() {
-            return None;
-        }
-        let tag = absent.first()?;
-        Some(format!(
-            "{node} groups by {tag:?}, which no point has, so all series share one group; group by a tag that they have: {}",
-            others.join(", ")
-        ))
-    };
-    task.sources.iter().filter_map(diagnosis).collect()
+    let others: Vec<&str> = known.iter().map(|tag| &***tag).filter(|tag| *tag != METRIC_NAME).collect();
+    if absent.len() != grouping.len() || others.is_empty() {
+        return None;
+    }
+    let tag = absent.first()?;
+    Some(format!(
+        "{node} groups by {tag:?}, which no point has, so all series share one group; group by a tag that they have: {}",
+        others.join(", ")
+    ))
 }
 
 /// The alert nodes whose groups can have several series.

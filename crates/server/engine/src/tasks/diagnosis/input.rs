@@ -88,26 +88,28 @@ pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
     read.sort();
     read.dedup();
 
-    let diagnosis = |(node, name): (usize, String)| {
-        let sources = evidence.sources_above(node);
-        let known: Vec<&str> =
-            sources.iter().flat_map(|source| evidence.samples(source)).flat_map(names).collect();
-        if known.contains(&&*name) {
-            return None;
-        }
+    read.iter().filter_map(|(node, name)| misspelled_reference(evidence, *node, name)).collect()
+}
 
-        let problem = format!("{} reads {name:?}, which no point has", task.names[node]);
-        if let Some(near) = known.iter().find(|known| is_typo(&name, known)) {
-            return Some(format!("{problem}; did you mean {near:?}?"));
-        }
+fn misspelled_reference(evidence: &Evidence<'_>, node: usize, name: &str) -> Option<String> {
+    let task = evidence.task;
+    let sources = evidence.sources_above(node);
+    let known: Vec<&str> =
+        sources.iter().flat_map(|source| evidence.samples(source)).flat_map(names).collect();
+    if known.contains(&name) {
+        return None;
+    }
 
-        // A filter may wait for a field that few points have, and other nodes may have replaced the fields.
-        let keeps_fields = |above: &usize| KEEPING_FIELDS.contains(&task.graph.nodes[*above].kind.name);
-        let is_certain =
-            evidence.view.failing_node() == Some(node) && task.graph.above(node).iter().all(keeps_fields);
-        (is_certain && !known.is_empty()).then(|| format!("{problem}; they have {}", known.join(", ")))
-    };
-    read.into_iter().filter_map(diagnosis).collect()
+    let problem = format!("{} reads {name:?}, which no point has", task.names[node]);
+    if let Some(near) = known.iter().find(|known| is_typo(name, known)) {
+        return Some(format!("{problem}; did you mean {near:?}?"));
+    }
+
+    // A filter may wait for a field that few points have, and other nodes may have replaced the fields.
+    let keeps_fields = |above: &usize| KEEPING_FIELDS.contains(&task.graph.nodes[*above].kind.name);
+    let is_certain =
+        evidence.view.failing_node() == Some(node) && task.graph.above(node).iter().all(keeps_fields);
+    (is_certain && !known.is_empty()).then(|| format!("{problem}; they have {}", known.join(", ")))
 }
 
 fn names(measurement: &Measurement) -> impl Iterator<Item = &str> {

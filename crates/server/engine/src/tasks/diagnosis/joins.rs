@@ -34,36 +34,35 @@ pub(super) enum Suspicion {
 }
 
 pub(super) fn suspect_joins(evidence: &Evidence<'_>) -> Vec<SuspectJoin> {
+    (0..evidence.task.graph.nodes.len()).filter_map(|at| suspect_join(evidence, at)).collect()
+}
+
+fn suspect_join(evidence: &Evidence<'_>, at: usize) -> Option<SuspectJoin> {
     let graph = &evidence.task.graph;
-    let suspect = |at: usize| {
-        let node = &graph.nodes[at];
-        if node.kind.name != "join" {
-            return None;
-        }
+    let node = &graph.nodes[at];
+    if node.kind.name != "join" {
+        return None;
+    }
 
-        let above: Vec<&str> = graph.above(at).iter().map(|above| graph.nodes[*above].kind.name).collect();
-        let suspicion = match evidence.emitted(at) {
-            0 if above.contains(&"shift") => Suspicion::Shifted,
-            0 => Suspicion::Silent,
-            _ if node.provides == EdgeKind::Batch => Suspicion::EmptyBatches,
-            _ => return None,
-        };
-
-        let per_child =
-            |parent: &usize| evidence.emitted(*parent) / graph.nodes[*parent].children.len() as u64;
-        let received: Vec<u64> = node.parents.iter().map(per_child).collect();
-        let filters_fields = evidence.sources_above(at).iter().any(|source| {
-            let filter = graph.nodes[source.node].downcast::<From>().and_then(|from| from.filter.as_deref());
-            let is_field =
-                |name: &str| evidence.samples(source).any(|sample| sample.fields.contains_key(name));
-            filter.is_some_and(|filter| reads_field(filter, &is_field))
-        });
-
-        let is_selective = filters_fields || above.iter().any(|kind| SELECTIVE.contains(kind));
-        let has_input = received.iter().all(|count| *count >= INPUT_MIN);
-        (has_input && !is_selective).then_some(SuspectJoin { node: at, suspicion, received })
+    let above: Vec<&str> = graph.above(at).iter().map(|above| graph.nodes[*above].kind.name).collect();
+    let suspicion = match evidence.emitted(at) {
+        0 if above.contains(&"shift") => Suspicion::Shifted,
+        0 => Suspicion::Silent,
+        _ if node.provides == EdgeKind::Batch => Suspicion::EmptyBatches,
+        _ => return None,
     };
-    (0..graph.nodes.len()).filter_map(suspect).collect()
+
+    let per_child = |parent: &usize| evidence.emitted(*parent) / graph.nodes[*parent].children.len() as u64;
+    let received: Vec<u64> = node.parents.iter().map(per_child).collect();
+    let filters_fields = evidence.sources_above(at).iter().any(|source| {
+        let filter = graph.nodes[source.node].downcast::<From>().and_then(|from| from.filter.as_deref());
+        let is_field = |name: &str| evidence.samples(source).any(|sample| sample.fields.contains_key(name));
+        filter.is_some_and(|filter| reads_field(filter, &is_field))
+    });
+
+    let is_selective = filters_fields || above.iter().any(|kind| SELECTIVE.contains(kind));
+    let has_input = received.iter().all(|count| *count >= INPUT_MIN);
+    (has_input && !is_selective).then_some(SuspectJoin { node: at, suspicion, received })
 }
 
 /// Whether a filter reads the value of a field. One that only asks whether it is present passes nearly all points.

@@ -3,8 +3,8 @@
 //! a point whose level does not need it.
 
 use super::levels::{SLOTS, enters};
-use super::memory::Memory;
 use super::scope::RowScope;
+use super::state::AlertState;
 use crate::node::Cx;
 use crate::reasons::NodeError;
 use crate::rowwise::{Predicate, Verdicts, compile_lambda};
@@ -71,8 +71,8 @@ impl Rule {
         Ok(Rule { predicate: Predicate::new(lambda.clone()), lambda })
     }
 
-    fn judge(&self, cx: &Cx<'_>, states: &mut States<Memory>, rows: &Rows, slot: usize) -> Verdicts {
-        self.predicate.judge(cx, rows, |_| 0, states, slot, |memory| memory.lambda(slot))
+    fn judge(&self, cx: &Cx<'_>, states: &mut States<AlertState>, rows: &Rows, slot: usize) -> Verdicts {
+        self.predicate.judge(cx, rows, |_| 0, states, slot, |state| state.lambda(slot))
     }
 }
 
@@ -99,7 +99,7 @@ impl<'a> Evaluation<'a> {
         rules: &'a Rules,
         rows: &'a Rows,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
     ) -> Evaluation<'a> {
         let mut evaluation = Evaluation {
             rules,
@@ -140,7 +140,7 @@ impl<'a> Evaluation<'a> {
     pub fn result(
         &mut self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         slot: usize,
         row: usize,

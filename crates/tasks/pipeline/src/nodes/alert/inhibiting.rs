@@ -1,8 +1,8 @@
 //! An alert that inhibits others. It is called whenever a group ends, for whatever reason, to release the
 //! alerts that the group inhibited.
 
-use super::memory::Memory;
 use super::operator::Operator;
+use super::state::AlertState;
 use crate::edge::{Flow, Mark, Message};
 use crate::endpoint::EndpointRow;
 use crate::node::{Cx, LatestRequest, LiveRequest, Node};
@@ -14,13 +14,13 @@ use model::{Event, Time};
 pub(super) struct InhibitingOperator(pub Operator);
 
 impl Node for InhibitingOperator {
-    type State = Memory;
+    type State = AlertState;
 
     const TIMED: bool = true;
 
-    const TRAILER: Option<Trailer<Memory>> = Operator::TRAILER;
+    const TRAILER: Option<Trailer<AlertState>> = Operator::TRAILER;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, inputs: &mut [Message]) -> Message {
         self.0.release_inhibited(cx, states);
         self.0.feed(cx, states, inputs)
     }
@@ -28,54 +28,54 @@ impl Node for InhibitingOperator {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
         self.0.mark(cx, states, input, marks)
     }
 
-    fn show(&self, states: &States<Memory>, shard: u32) -> Vec<EndpointRow> {
+    fn show(&self, states: &States<AlertState>, shard: u32) -> Vec<EndpointRow> {
         Node::show(&self.0, states, shard)
     }
 
-    fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {
+    fn skip_gap(&self, states: &mut States<AlertState>, gap: Gap) {
         Node::skip_gap(&self.0, states, gap);
     }
 
-    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
+    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, groups: &[u32]) {
         self.0.expire(cx, states, groups);
     }
 
-    fn expiring(&self, states: &States<Memory>) -> Vec<u32> {
+    fn expiring(&self, states: &States<AlertState>) -> Vec<u32> {
         Node::expiring(&self.0, states)
     }
 
-    fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
+    fn latest(&self, states: &States<AlertState>, request: &LatestRequest<'_>) -> Vec<Event> {
         self.0.latest(states, request)
     }
 
-    fn live(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+    fn live(&self, states: &States<AlertState>, request: &LiveRequest<'_>) -> Vec<String> {
         self.0.live(states, request)
     }
 
-    fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
+    fn reshard(&self, states: &mut States<AlertState>, to: &mut Targets<'_, AlertState>) {
         self.0.reshard(states, to);
     }
 
-    fn forget(&self, states: &mut States<Memory>, group: u32) {
+    fn forget(&self, states: &mut States<AlertState>, group: u32) {
         self.0.forget(states, group);
         // The alerts are released at the next tick, because no events can be sent from here.
         states.wake_by(Time::MIN);
     }
 
-    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) -> Vec<Flow> {
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>) -> Vec<Flow> {
         self.0.release_inhibited(cx, states);
         states.set_due(Time::MAX);
         Vec::new()
     }
 
-    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) -> Vec<Flow> {
+    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>) -> Vec<Flow> {
         for group in states.used() {
             self.forget(states, group);
         }

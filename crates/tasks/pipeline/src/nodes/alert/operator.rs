@@ -12,12 +12,12 @@ mod warming;
 
 use super::conflict::Conflict;
 use super::delays::Delays;
-use super::departed::EndedGroups;
+use super::departed::{EndedGroups, LastState};
 use super::evaluation::{Evaluation, Rules};
 use super::gaps::GapLog;
 use super::levels::determine;
 use super::marks::Marks;
-use super::memory::{Flapping, Memory, TRAILER};
+use super::state::{AlertState, Flapping, TRAILER};
 use super::suppressed::{Observation, Search, SuppressedPoint};
 use super::templates::{Subject, Templates};
 use super::timeline::{GAP_MAX, series_key};
@@ -119,10 +119,10 @@ enum Unit {
 }
 
 impl<'a> FeedContext<'a> {
-    fn new(cx: &Cx<'a>, states: &States<Memory>) -> FeedContext<'a> {
+    fn new(cx: &Cx<'a>, states: &States<AlertState>) -> FeedContext<'a> {
         let restored = cx.restored;
         let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
-        let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
+        let departed = states.peek(0).and_then(|state| state.departed.as_ref());
         let departed = departed.is_some_and(|departed| !departed.is_empty());
         FeedContext {
             remembered,
@@ -140,9 +140,9 @@ impl<'a> FeedContext<'a> {
 
     /// The time of a group's last event, if a reset may apply to it.
     #[inline]
-    fn may_reset(&self, memory: Option<&Memory>) -> Option<Time> {
+    fn may_reset(&self, state: Option<&AlertState>) -> Option<Time> {
         let resets = self.resets?;
-        Some(memory.and_then(Memory::last).unwrap_or(Time::MIN)).filter(|last| resets.any_after(*last))
+        Some(state.and_then(AlertState::last).unwrap_or(Time::MIN)).filter(|last| resets.any_after(*last))
     }
 
     /// A group's event before the time `t` that the topics have and the node has lost. Points up to the event's time are being
@@ -151,7 +151,7 @@ impl<'a> FeedContext<'a> {
     fn lost_event(
         &self,
         cx: &Cx<'_>,
-        states: &States<Memory>,
+        states: &States<AlertState>,
         group: u32,
         t: Time,
     ) -> Option<PublishedEvent> {
@@ -162,7 +162,7 @@ impl<'a> FeedContext<'a> {
         }
 
         let event = published.get(&cx.group(group).id())?;
-        let is_lost = states.peek(group).and_then(Memory::last).is_none_or(|last| last < event.time);
+        let is_lost = states.peek(group).and_then(AlertState::last).is_none_or(|last| last < event.time);
         let is_either_firing = is_firing || event.level != Level::Ok;
         (is_lost && is_either_firing && event.time < t).then_some(event)
     }
@@ -202,11 +202,11 @@ impl Operator {
 }
 
 impl Node for Operator {
-    type State = Memory;
+    type State = AlertState;
 
-    const TRAILER: Option<Trailer<Memory>> = Some(TRAILER);
+    const TRAILER: Option<Trailer<AlertState>> = Some(TRAILER);
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, inputs: &mut [Message]) -> Message {
         let mut context = FeedContext::new(cx, states);
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
@@ -224,7 +224,7 @@ impl Node for Operator {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
@@ -234,7 +234,7 @@ impl Node for Operator {
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
     }
 
-    fn skip_gap(&self, states: &mut States<Memory>, gap: Gap) {
+    fn skip_gap(&self, states: &mut States<AlertState>, gap: Gap) {
         if self.delays.pending > 0 && gap.unobserved > GAP_MAX {
             for group in states.used() {
                 states.get(group).timeline.note_downtime();
@@ -248,35 +248,34 @@ impl Node for Operator {
         }
     }
 
-    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
+    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, groups: &[u32]) {
         if self.resolve_on_expiry {
             self.resolve_expired(cx, states, groups);
         }
     }
 
-    fn expiring(&self, states: &States<Memory>) -> Vec<u32> {
-        let firing =
-            states.iter().filter(|(_, memory)| memory.level != Level::Ok && memory.subject().is_some());
+    fn expiring(&self, states: &States<AlertState>) -> Vec<u32> {
+        let firing = states.iter().filter(|(_, state)| state.level != Level::Ok && state.subject().is_some());
         firing.map(|(group, _)| group).collect()
     }
 
-    fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
-        states.iter().filter_map(|(group, memory)| self.suppressed_event(group, memory, request)).collect()
+    fn latest(&self, states: &States<AlertState>, request: &LatestRequest<'_>) -> Vec<Event> {
+        states.iter().filter_map(|(group, state)| self.suppressed_event(group, state, request)).collect()
     }
 
-    fn live(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+    fn live(&self, states: &States<AlertState>, request: &LiveRequest<'_>) -> Vec<String> {
         if self.resolve_on_expiry { self.live_ids(states, request) } else { Vec::new() }
     }
 
     /// The pending alerts, and one conflict between the series of a group.
-    fn show(&self, states: &States<Memory>, _shard: u32) -> Vec<EndpointRow> {
-        let pending = states.iter().filter_map(|(_, memory)| self.pending_row(memory));
+    fn show(&self, states: &States<AlertState>, _shard: u32) -> Vec<EndpointRow> {
+        let pending = states.iter().filter_map(|(_, state)| self.pending_row(state));
         let is_read = |tag: &str| self.rules.reads(tag);
-        let conflict = states.iter().find_map(|(_, memory)| memory.conflict.as_ref()?.row(is_read));
+        let conflict = states.iter().find_map(|(_, state)| state.conflict.as_ref()?.row(is_read));
         pending.chain(conflict).map(|row| EndpointRow { since: (0, 0), row: Some(row.into()) }).collect()
     }
 
-    fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
+    fn reshard(&self, states: &mut States<AlertState>, to: &mut Targets<'_, AlertState>) {
         if states.peek(0).is_some()
             && let Some(mut departed) = states.get(0).departed.take()
         {
@@ -285,20 +284,20 @@ impl Node for Operator {
             departed_of(to.any()).take_holding(&mut departed);
         }
 
-        to.move_groups(states, |place, mut memory| {
-            memory.departed = place.departed.take();
-            *place = memory;
+        to.move_groups(states, |place, mut state| {
+            state.departed = place.departed.take();
+            *place = state;
         });
     }
 
-    fn forget(&self, states: &mut States<Memory>, group: u32) {
-        let Some(memory) = states.peek(group) else { return };
-        let level = memory.level;
-        let last = memory.last();
-        let has_more = memory.legacy.is_some() || memory.departed.is_some();
+    fn forget(&self, states: &mut States<AlertState>, group: u32) {
+        let Some(state) = states.peek(group) else { return };
+        let level = state.level;
+        let last = state.last();
+        let has_more = state.retained.is_some() || state.departed.is_some();
 
-        let (legacy, departed) = if has_more {
-            (states.get(group).legacy.take(), states.get(group).departed.take())
+        let (retained, departed) = if has_more {
+            (states.get(group).retained.take(), states.get(group).departed.take())
         } else {
             (None, None)
         };
@@ -308,17 +307,19 @@ impl Node for Operator {
             states.get(group).departed = departed;
         }
 
-        if let Some(legacy) = legacy {
-            let known = match last {
-                Some(time) if level != Level::Ok && !self.topics.is_empty() => Some((level, time)),
-                _ => None,
+        if let Some(retained) = retained {
+            let last_state = match last {
+                Some(triggered) if level != Level::Ok && !self.topics.is_empty() => {
+                    LastState::Firing { level, triggered }
+                }
+                _ => LastState::Ok,
             };
-            departed_of(states).add(*legacy, known);
+            departed_of(states).add(*retained, last_state);
         }
     }
 }
 
-fn departed_of(states: &mut States<Memory>) -> &mut EndedGroups {
+fn departed_of(states: &mut States<AlertState>) -> &mut EndedGroups {
     states.get(0).departed.get_or_insert_default()
 }
 
@@ -326,7 +327,7 @@ impl Operator {
     fn run(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         run: Run,
         context: &mut FeedContext<'_>,
     ) -> Message {
@@ -380,7 +381,7 @@ impl Operator {
     fn point(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         evaluation: &mut Evaluation<'_>,
         run: &Run,
         row: usize,
@@ -396,8 +397,8 @@ impl Operator {
 
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
-        let memory = states.peek(group);
-        if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
+        let state = states.peek(group);
+        if level != Level::Ok || state.is_some_and(|state| state.conflict.is_some()) {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
         }
 
@@ -419,20 +420,20 @@ impl Operator {
     /// True if a calm point changes nothing in its group. The level must be OK, there must be no history, and
     /// the group's earlier state must have been looked up.
     #[inline]
-    fn is_idle(&self, states: &States<Memory>, group: u32, context: &FeedContext<'_>) -> bool {
-        let memory = states.peek(group);
-        let not_looked_up = context.remembers() && !memory.is_some_and(|memory| memory.looked_up);
+    fn is_idle(&self, states: &States<AlertState>, group: u32, context: &FeedContext<'_>) -> bool {
+        let state = states.peek(group);
+        let not_looked_up = context.remembers() && !state.is_some_and(|state| state.looked_up);
         self.flapping.is_none()
             && !not_looked_up
-            && memory.is_none_or(|memory| memory.level == Level::Ok && memory.clocks().is_none())
-            && context.may_reset(memory).is_none()
+            && state.is_none_or(|state| state.level == Level::Ok && state.clocks().is_none())
+            && context.may_reset(state).is_none()
     }
 
     /// Returns true if the batch triggers an event, which is then written to the batch.
     fn batch(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         batch: &mut Batch,
         context: &mut FeedContext<'_>,
     ) -> bool {
@@ -493,7 +494,7 @@ impl Operator {
 
     /// Returns the level of a batch, and the first point with the highest level. Every point is compared with
     /// the level before the batch.
-    fn batch_level(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, batch: &Batch) -> (Level, usize) {
+    fn batch_level(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, batch: &Batch) -> (Level, usize) {
         let mut evaluation = Evaluation::new(&self.rules, &batch.rows, cx, states);
         let current = level_of(states, batch.group);
         if evaluation.is_silent() && current == Level::Ok {
@@ -522,13 +523,13 @@ impl Operator {
     fn restore_earlier(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         name: &Name,
         tags: &TagSet,
         context: &mut FeedContext<'_>,
     ) {
-        if !context.remembers() || states.peek(group).is_some_and(|memory| memory.looked_up) {
+        if !context.remembers() || states.peek(group).is_some_and(|state| state.looked_up) {
             return;
         }
 
@@ -536,11 +537,11 @@ impl Operator {
         let group_id: Name = cx.group(group).id().into();
         let subject = Subject { name, task: cx.task, group: &group_id, tags };
         if context.departed
-            && let Some(known) = departed_of(states).take(&group_id)
+            && let Some(last_state) = departed_of(states).take(&group_id)
         {
-            states.get(group).legacy(&group_id).found = true;
-            if let Some(known) = known {
-                self.restore_level(cx, states, (group, &group_id), known, None);
+            states.get(group).retained(&group_id).found = true;
+            if let LastState::Firing { level, triggered } = last_state {
+                self.restore_level(cx, states, (group, &group_id), (level, triggered), None);
             }
             return;
         }
@@ -549,7 +550,7 @@ impl Operator {
         let Ok(id) = self.templates.id(subject, &mut context.scratch) else { return };
         let found = remembered.get(&id).filter(|(level, _)| *level != Level::Ok);
         if let Some(&known) = found {
-            states.get(group).legacy(&group_id).found = true;
+            states.get(group).retained(&group_id).found = true;
             if cx.restored.is_imported(cx.name, &id) {
                 states.get(group).warm_up = WarmUp::new(known.0, &self.lookback);
                 self.identify(cx, &group_id, id.clone(), (name, tags));
@@ -562,7 +563,7 @@ impl Operator {
     fn reset(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         name: &Name,
         tags: &TagSet,
@@ -592,15 +593,15 @@ impl Operator {
     fn restore_lost(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         t: Time,
         context: &FeedContext<'_>,
     ) {
         let Some(event) = context.lost_event(cx, states, group, t) else { return };
-        let memory = states.get(group);
-        memory.suppressed = None;
-        memory.restore(event.level, event.time, event.begun, self.flapping.as_ref());
+        let state = states.get(group);
+        state.suppressed = None;
+        state.restore(event.level, event.time, event.begun, self.flapping.as_ref());
 
         let group_id: Name = cx.group(group).id().into();
         let inhibits = self.update_legacy(cx, states, group, &group_id, event.level);
@@ -611,7 +612,7 @@ impl Operator {
     fn restore_level(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         (group, group_id): (u32, &Name),
         (level, time): (Level, Time),
         id: Option<String>,
@@ -634,7 +635,7 @@ impl Operator {
     fn observe(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         level: Level,
         point: Observation<'_>,
@@ -647,24 +648,24 @@ impl Operator {
         }
 
         let is_suppressed = level != Level::Ok && transition.is_none();
-        let memory = states.get(group);
+        let state = states.get(group);
         if transition.is_some() {
-            memory.search.set(Search::Unvisited);
+            state.search.set(Search::Unvisited);
         }
 
-        let before = memory.suppressed.take();
+        let before = state.suppressed.take();
         if is_suppressed {
             if self.state_changes_only.is_some() && !self.topics.is_empty() {
-                memory.suppressed = SuppressedPoint::keep(cx, before, point);
-                if memory.suppressed.is_none() && memory.search.get() == Search::NeedsPoint {
-                    memory.suppressed = Some(SuppressedPoint::unreserved(point));
+                state.suppressed = SuppressedPoint::keep(cx, before, point);
+                if state.suppressed.is_none() && state.search.get() == Search::NeedsPoint {
+                    state.suppressed = Some(SuppressedPoint::unreserved(point));
                 }
             }
-            self.confirm_in_isolation(cx, memory, group, point);
+            self.confirm_in_isolation(cx, state, group, point);
         }
 
-        if self.resolve_on_expiry && (transition.is_some() || memory.subject().is_none()) {
-            memory.set_subject((point.name.clone(), point.tags.clone()));
+        if self.resolve_on_expiry && (transition.is_some() || state.subject().is_none()) {
+            state.set_subject((point.name.clone(), point.tags.clone()));
         }
         transition
     }
@@ -673,7 +674,7 @@ impl Operator {
     /// report.
     fn transition(
         &self,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         level: Level,
         time: Time,
@@ -684,20 +685,20 @@ impl Operator {
             return None;
         }
 
-        let memory = states.get(group);
-        let changed = memory.add(level, self.flapping.as_ref());
-        let expired = |longest: i64| longest != 0 && memory.is_silent(time, longest);
+        let state = states.get(group);
+        let changed = state.add(level, self.flapping.as_ref());
+        let expired = |longest: i64| longest != 0 && state.is_silent(time, longest);
         let is_repeat = !changed && self.state_changes_only.is_some_and(|longest| !expired(longest));
-        let suppressed = memory.is_flapping() || is_repeat;
+        let suppressed = state.is_flapping() || is_repeat;
 
         // Flapping suppresses recoveries only on a stream.
         let notifies =
             if level == Level::Ok { changed && (!suppressed || unit == Unit::Batch) } else { !suppressed };
         if !notifies {
             // The topics must get this recovery, or the task would start with the old level the next time.
-            let open = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
+            let open = state.retained.as_ref().is_some_and(|retained| retained.open);
             let recovers = open && changed && level == Level::Ok;
-            let duration = memory.duration(time);
+            let duration = state.duration(time);
 
             return recovers.then_some(Transition {
                 level,
@@ -708,7 +709,7 @@ impl Operator {
             });
         }
 
-        let duration = memory.trigger(time, before);
+        let duration = state.trigger(time, before);
         let silent = level == Level::Ok && self.no_recoveries;
         let audience = if silent { Audience::Topics } else { Audience::All };
         Some(Transition { level, before, time, duration, audience })
@@ -719,26 +720,26 @@ impl Operator {
     fn update_legacy(
         &self,
         cx: &Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         id: &Name,
         level: Level,
     ) -> Option<Vec<Inhibitor>> {
         let is_firing = level != Level::Ok;
-        let memory = states.get(group);
-        if memory.legacy.is_none() && !is_firing {
+        let state = states.get(group);
+        if state.retained.is_none() && !is_firing {
             return None;
         }
         if self.inhibits.is_empty() && self.topics.is_empty() {
             return None;
         }
 
-        let legacy = memory.legacy(id);
-        legacy.open = is_firing;
+        let retained = state.retained(id);
+        retained.open = is_firing;
         let changed =
-            !self.inhibits.is_empty() && std::mem::replace(&mut legacy.inhibits, is_firing) != is_firing;
-        if !is_firing && !legacy.found {
-            memory.legacy = None;
+            !self.inhibits.is_empty() && std::mem::replace(&mut retained.inhibits, is_firing) != is_firing;
+        if !is_firing && !retained.found {
+            state.retained = None;
         }
 
         if !changed {
@@ -758,8 +759,8 @@ impl Operator {
     }
 
     /// Releases the alerts that were inhibited by groups that have ended.
-    pub fn release_inhibited(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) {
-        if states.peek(0).is_none_or(|memory| memory.departed.is_none()) {
+    pub fn release_inhibited(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>) {
+        if states.peek(0).is_none_or(|state| state.departed.is_none()) {
             return;
         }
         for group in departed_of(states).release_inhibited() {
@@ -770,8 +771,8 @@ impl Operator {
 
 /// Returns the level of a group, or OK if it is new. Does not mark the group's state as changed.
 #[inline]
-fn level_of(states: &States<Memory>, group: u32) -> Level {
-    states.peek(group).map_or(Level::Ok, |memory| memory.level)
+fn level_of(states: &States<AlertState>, group: u32) -> Level {
+    states.peek(group).map_or(Level::Ok, |state| state.level)
 }
 
 fn fields(rows: &Rows, row: usize) -> Vec<(Name, model::Value)> {

@@ -4,7 +4,7 @@
 use super::Operator;
 use crate::edge::Run;
 use crate::node::{Cx, Timeliness};
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::alert::timeline::series_key;
 use crate::state::States;
@@ -41,11 +41,11 @@ impl Operator {
         &self,
         skipped: SkippedPoints,
         cx: &Cx<'_>,
-        states: &States<Memory>,
+        states: &States<AlertState>,
         run: &Run,
         row: usize,
     ) -> bool {
-        let last_event = states.peek(run.groups[row]).and_then(Memory::last);
+        let last_event = states.peek(run.groups[row]).and_then(AlertState::last);
         match skipped {
             SkippedPoints::Resent => self.is_resent(last_event, cx, run, row),
             SkippedPoints::BeforeLastEvent => self.precedes(last_event, cx, run, row),

@@ -2,7 +2,7 @@
 
 use super::{Audience, EventData, FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, Transition};
 use crate::node::Cx;
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::templates::{EventValues, Subject};
 use crate::reasons::NodeError;
 use crate::state::States;
@@ -14,7 +14,7 @@ impl Operator {
     pub(super) fn fire(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         transition: &Transition,
         event_data: EventData<'_>,
         context: &mut FeedContext<'_>,
@@ -22,7 +22,7 @@ impl Operator {
         let group: Name = cx.group(event_data.group).id().into();
         let inhibits = match transition.audience {
             Audience::TopicsWhileFlapping => {
-                states.get(event_data.group).legacy(&group).open = false;
+                states.get(event_data.group).retained(&group).open = false;
                 None
             }
             _ => self.update_legacy(cx, states, event_data.group, &group, transition.level),

@@ -5,7 +5,7 @@ use crate::edge::{Mark, Run};
 use crate::group::Group;
 use crate::node::{Cx, LiveRequest, LiveSearch};
 use crate::nodes::alert::GROUP_EXPIRED;
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::stats;
 use crate::state::States;
@@ -13,10 +13,10 @@ use model::{Event, EventState, Level, Name, Purpose, Row, TagSet};
 use std::collections::BTreeSet;
 
 impl Operator {
-    pub(super) fn resolve_expired(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
+    pub(super) fn resolve_expired(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, groups: &[u32]) {
         let mut recoveries: Vec<Event> = Vec::new();
         for &group in groups {
-            let Some(subject) = states.peek(group).and_then(Memory::subject).cloned() else { continue };
+            let Some(subject) = states.peek(group).and_then(AlertState::subject).cloned() else { continue };
             recoveries.extend(self.end(cx, states, group, subject, GROUP_EXPIRED));
         }
         if recoveries.is_empty() {
@@ -28,7 +28,7 @@ impl Operator {
 
         // Groups that share an ID send one recovery, when the last of them ends.
         let firing =
-            states.iter().filter_map(|(group, memory)| self.firing_id(cx, group, memory, memory.subject()?));
+            states.iter().filter_map(|(group, state)| self.firing_id(cx, group, state, state.subject()?));
         let mut skipped: BTreeSet<String> = firing.collect();
         for event in recoveries {
             if skipped.insert(event.state.id.clone()) {
@@ -39,18 +39,18 @@ impl Operator {
         }
     }
 
-    pub(super) fn live_ids(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+    pub(super) fn live_ids(&self, states: &States<AlertState>, request: &LiveRequest<'_>) -> Vec<String> {
         match request.search {
             LiveSearch::Nodes => self.held_ids(states, request),
             LiveSearch::Groups => self.reachable_ids(request),
         }
     }
 
-    fn held_ids(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+    fn held_ids(&self, states: &States<AlertState>, request: &LiveRequest<'_>) -> Vec<String> {
         let held =
-            states.iter().filter(|(_, memory)| memory.legacy.as_ref().is_some_and(|legacy| legacy.open));
-        let ids = held.filter_map(|(group, memory)| {
-            let (name, tags) = memory.subject()?;
+            states.iter().filter(|(_, state)| state.retained.as_ref().is_some_and(|retained| retained.open));
+        let ids = held.filter_map(|(group, state)| {
+            let (name, tags) = state.subject()?;
             let group = request.groups.get(group).id();
             self.templates
                 .id(Subject { name, task: request.task, group: &group, tags }, &mut String::new())
@@ -87,7 +87,7 @@ impl Operator {
     pub(super) fn resolve_placeholder(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         run: &Run,
         context: &FeedContext<'_>,
     ) {
@@ -109,7 +109,7 @@ impl Operator {
         let own_id = id("", &tags);
         if id(&cx.group(run.groups[0]).id(), run.rows.tags.get(0, cx.series)) == own_id {
             let own = cx.spaces[cx.space_in].find(&placeholder);
-            let firing = states.iter().filter(|(_, memory)| memory.level != Level::Ok);
+            let firing = states.iter().filter(|(_, state)| state.level != Level::Ok);
             let fires_alone = own.is_some() && firing.map(|(group, _)| group).eq(own);
             if !fires_alone || cx.observation.is_none() {
                 return;
@@ -127,7 +127,7 @@ impl Operator {
     pub(super) fn resolve_marked_placeholder(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         marks: &[Mark],
     ) -> Vec<Mark> {
         let mut others = marks.to_vec();
@@ -143,14 +143,14 @@ impl Operator {
         others
     }
 
-    fn end_placeholder(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, context: &FeedContext<'_>) {
+    fn end_placeholder(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, context: &FeedContext<'_>) {
         let name = Name::from(stats::MEASUREMENT);
         let tags = TagSet::empty();
         let subject = Subject { name: &name, task: cx.task, group: "", tags: &tags };
         let id = self.templates.id(subject, &mut String::new()).ok();
         let placeholder = stats::placeholder();
 
-        let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
+        let departed = states.peek(0).and_then(|state| state.departed.as_ref());
         let has_expired = departed.is_some_and(|departed| departed.contains(&placeholder.id()));
         let is_remembered =
             has_expired || context.remembered.zip(id).is_some_and(|(all, id)| all.contains_key(&id));
@@ -159,7 +159,7 @@ impl Operator {
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
         let Some(group) = group else { return };
 
-        let is_settled = states.peek(group).is_some_and(|memory| memory.looked_up) || !is_remembered;
+        let is_settled = states.peek(group).is_some_and(|state| state.looked_up) || !is_remembered;
         if (level_of(states, group) != Level::Ok || !is_settled)
             && let Some(event) = self.end(cx, states, group, (name, tags), "points have arrived")
         {
@@ -172,10 +172,10 @@ impl Operator {
         &self,
         cx: &Cx<'_>,
         group: u32,
-        memory: &Memory,
+        state: &AlertState,
         (name, tags): &(Name, TagSet),
     ) -> Option<String> {
-        memory.legacy.as_ref().filter(|legacy| legacy.open)?;
+        state.retained.as_ref().filter(|retained| retained.open)?;
         let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
         self.templates.id(subject, &mut String::new()).ok()
     }
@@ -184,7 +184,7 @@ impl Operator {
     fn end(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         subject: (Name, TagSet),
         reason: &str,
@@ -192,23 +192,23 @@ impl Operator {
         // An edit may have reset the node since the last point, and a user may have resolved the alert.
         let mut context = FeedContext::new(cx, states);
         if level_of(states, group) == Level::Ok
-            && states.peek(group).is_none_or(|memory| memory.last().is_none())
+            && states.peek(group).is_none_or(|state| state.last().is_none())
         {
             self.restore_earlier(cx, states, group, &subject.0, &subject.1, &mut context);
         }
 
         self.reset(cx, states, group, &subject.0, &subject.1, &mut context);
-        let memory = states.get(group);
-        let id = self.firing_id(cx, group, memory, &subject)?;
+        let state = states.get(group);
+        let id = self.firing_id(cx, group, state, &subject)?;
 
         let (name, tags) = subject;
-        let previous_level = std::mem::replace(&mut memory.level, Level::Ok);
-        let time = memory.last().map_or(cx.now, |last| last.max(cx.now));
+        let previous_level = std::mem::replace(&mut state.level, Level::Ok);
+        let time = state.last().map_or(cx.now, |last| last.max(cx.now));
         let message = format!("{id} is OK, resolved: {reason}");
         let details = String::new();
-        let duration = memory.duration(time);
-        let state = EventState { id, message, details, time, duration, level: Level::Ok };
-        let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
+        let duration = state.duration(time);
+        let event_state = EventState { id, message, details, time, duration, level: Level::Ok };
+        let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), event_state);
         Operator::summarize_state(cx, states, group, Level::Ok, time);
 
         Some(Event {

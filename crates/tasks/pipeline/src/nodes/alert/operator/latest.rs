@@ -3,7 +3,7 @@
 use super::Operator;
 use super::events::annotate;
 use crate::node::{Cx, LatestRequest, WantedAlerts};
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::suppressed::{Observation, Search};
 use crate::nodes::alert::templates::{EventValues, Subject};
 use model::{Event, EventState, Name, Purpose, Time};
@@ -16,14 +16,14 @@ impl Operator {
     pub(super) fn confirm_in_isolation(
         &self,
         cx: &mut Cx<'_>,
-        memory: &mut Memory,
+        state: &mut AlertState,
         group: u32,
         point: Observation<'_>,
     ) {
         let is_isolated =
             self.isolation.as_ref().is_some_and(|isolation| isolation.began_by(cx.identity).is_some());
         let period = (cx.now / CONFIRMATION_PERIOD + 1) as u32;
-        if !is_isolated || std::mem::replace(&mut memory.confirmed_in, period) == period {
+        if !is_isolated || std::mem::replace(&mut state.confirmed_in, period) == period {
             return;
         }
 
@@ -38,32 +38,32 @@ impl Operator {
     pub(super) fn suppressed_event(
         &self,
         group: u32,
-        memory: &Memory,
+        state: &AlertState,
         request: &LatestRequest<'_>,
     ) -> Option<Event> {
         if let WantedAlerts::Unlisted { left, awaits_point, .. } = request.wanted {
             // An ended group may return with its level, and without an event.
-            let has_departed = memory.departed.as_ref().is_some_and(|departed| !departed.is_empty());
+            let has_departed = state.departed.as_ref().is_some_and(|departed| !departed.is_empty());
             if has_departed && self.state_changes_only.is_some() {
                 awaits_point.set(true);
             }
 
             // An alert that flapping has kept from the topics would never report its recovery.
-            let is_reported = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
+            let is_reported = state.retained.as_ref().is_some_and(|retained| retained.open);
             if !is_reported || self.state_changes_only.is_none() || left.get() == 0 {
                 return None;
             }
 
-            if memory.suppressed.is_none() && memory.search.get() == Search::Unvisited {
-                memory.search.set(Search::NeedsPoint);
+            if state.suppressed.is_none() && state.search.get() == Search::Unvisited {
+                state.search.set(Search::NeedsPoint);
                 left.set(left.get() - 1);
             }
-            if memory.suppressed.is_none() && memory.search.get() == Search::NeedsPoint {
+            if state.suppressed.is_none() && state.search.get() == Search::NeedsPoint {
                 awaits_point.set(true);
             }
         }
 
-        let point = memory.suppressed.as_ref()?;
+        let point = state.suppressed.as_ref()?;
         let group = || request.groups.get(group).id();
         let subject = Subject { name: &point.name, task: request.task, group: "", tags: &point.tags };
 
@@ -75,13 +75,13 @@ impl Operator {
             WantedAlerts::Reminded(ids) => ids.contains(id).then_some(point.time)?,
             WantedAlerts::Unlisted { listed, left, .. } => {
                 if self.topics.iter().filter_map(|topic| listed.get(topic)).any(|ids| ids.contains(id)) {
-                    memory.search.set(Search::Listed);
+                    state.search.set(Search::Listed);
                     return None;
                 }
 
                 left.set(left.get() - 1);
                 // A manual resolve finds the group by the time of its last event.
-                memory.last().unwrap_or(point.time)
+                state.last().unwrap_or(point.time)
             }
         };
         let id = id.to_owned();
@@ -89,8 +89,8 @@ impl Operator {
         let group = group();
         let subject = Subject { group: &group, ..subject };
 
-        let level = memory.level;
-        let duration = memory.duration(time);
+        let level = state.level;
+        let duration = state.duration(time);
         let values = EventValues { fields: &point.fields, level, time, duration, zone: request.zone };
         let (message, details) = self.templates.message_and_details(&id, subject, values, scratch).ok()?;
 
@@ -99,8 +99,9 @@ impl Operator {
             annotate(&mut fields, annotation);
         }
 
-        let state = EventState { id, message, details, time, duration, level };
-        let event = self.event((request.task, request.node), (&point.name, &point.tags), group.into(), state);
+        let event_state = EventState { id, message, details, time, duration, level };
+        let event =
+            self.event((request.task, request.node), (&point.name, &point.tags), group.into(), event_state);
         Some(Event { fields, data: vec![point.data()], ..event })
     }
 }

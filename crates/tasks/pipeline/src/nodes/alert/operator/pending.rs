@@ -3,7 +3,7 @@
 use super::{Operator, level_of};
 use crate::node::Cx;
 use crate::nodes::alert::delays::{Clocks, Delays};
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::alert::timeline::{Arrival, Timeline};
 use crate::nodes::rule_group::PENDING_FIELD;
@@ -18,7 +18,7 @@ impl Operator {
     pub(super) fn accepts(
         &self,
         cx: &Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         series_key: impl FnOnce() -> u64,
         time: Time,
@@ -27,25 +27,25 @@ impl Operator {
             return true;
         }
 
-        let memory = states.get(group);
+        let state = states.get(group);
         if self.is_scheduled {
             // Only a clock that was set back makes a result older than the previous one.
-            if memory.timeline.newest().is_some_and(|newest| time < newest) {
-                memory.timeline = Timeline::default();
+            if state.timeline.newest().is_some_and(|newest| time < newest) {
+                state.timeline = Timeline::default();
             }
-            memory.timeline.note_downtime();
+            state.timeline.note_downtime();
         }
 
-        let previous = memory.timeline.newest().unwrap_or(time);
-        let arrival = memory.timeline.add(series_key(), time, cx.now, self.latency);
-        if arrival == Arrival::AfterGap && memory.timeline.restarts() {
+        let previous = state.timeline.newest().unwrap_or(time);
+        let arrival = state.timeline.add(series_key(), time, cx.now, self.latency);
+        if arrival == Arrival::AfterGap && state.timeline.restarts() {
             if let Some(gaps) = &self.gaps
-                && let Some(clocks) = memory.clocks()
+                && let Some(clocks) = state.clocks()
                 && previous < time
             {
                 gaps.add_gap(group, clocks, previous..time, self.delays.pending);
             }
-            memory.restart_clocks(Time::MAX);
+            state.restart_clocks(Time::MAX);
         }
         arrival != Arrival::Late
     }
@@ -53,7 +53,7 @@ impl Operator {
     /// Moves the start of a pending period to the time that the evaluation of a Prometheus rule has found for it.
     pub(super) fn correct_pending_period(
         &self,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         rows: &Rows,
         row: usize,
@@ -77,20 +77,20 @@ impl Operator {
     }
 
     /// The row of a group in the list of pending alerts.
-    pub(super) fn pending_row(&self, memory: &Memory) -> Option<Row> {
+    pub(super) fn pending_row(&self, state: &AlertState) -> Option<Row> {
         // Clocks that outlive an edit may be complete, while the level is not restored until the next point.
         let has_elapsed = |since: Time| {
-            memory.timeline.newest().is_some_and(|newest| newest.saturating_sub(since) >= self.delays.pending)
+            state.timeline.newest().is_some_and(|newest| newest.saturating_sub(since) >= self.delays.pending)
         };
-        let is_complete = |since: Time| !memory.looked_up && has_elapsed(since);
-        memory.clocks()?.pending(memory.level, is_complete)
+        let is_complete = |since: Time| !state.looked_up && has_elapsed(since);
+        state.clocks()?.pending(state.level, is_complete)
     }
 
     /// Returns the level of a group whose conditions give `reached` at `time`. Its clocks exist only while they run.
     pub(super) fn delay(
         &self,
         cx: &Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         (name, tags): (&Name, &TagSet),
         reached: Level,
@@ -105,17 +105,17 @@ impl Operator {
                 let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
                 Clocks::new(self.templates.id(subject, &mut String::new()).unwrap_or_default(), tags.clone())
             };
-            let memory = states.get(group);
-            let was_pending = memory.clocks().is_some_and(|clocks| clocks.is_pending(current));
+            let state = states.get(group);
+            let was_pending = state.clocks().is_some_and(|clocks| clocks.is_pending(current));
 
-            level = memory.clocks_mut(new).advance(self.delays, current, reached, time);
+            level = state.clocks_mut(new).advance(self.delays, current, reached, time);
             if !was_pending {
-                memory.timeline.end_pending_period();
+                state.timeline.end_pending_period();
             }
         }
 
         let needs_clocks = has_delays && reached.max(level) != Level::Ok;
-        if !needs_clocks && states.peek(group).is_some_and(|memory| memory.clocks().is_some()) {
+        if !needs_clocks && states.peek(group).is_some_and(|state| state.clocks().is_some()) {
             states.get(group).drop_clocks();
         }
 
@@ -126,10 +126,10 @@ impl Operator {
     }
 
     /// The time at which an accepted point counts. With its own timestamp, a lagging series would shorten a period by its lag.
-    fn group_time(&self, states: &States<Memory>, group: u32, time: Time) -> Time {
+    fn group_time(&self, states: &States<AlertState>, group: u32, time: Time) -> Time {
         if self.delays.pending == 0 {
             return time;
         }
-        states.peek(group).and_then(|memory| memory.timeline.newest()).unwrap_or(time)
+        states.peek(group).and_then(|state| state.timeline.newest()).unwrap_or(time)
     }
 }

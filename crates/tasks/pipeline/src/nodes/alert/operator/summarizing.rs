@@ -2,8 +2,8 @@
 
 use super::Operator;
 use crate::node::Cx;
-use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::scope::RowScope;
+use crate::nodes::alert::state::AlertState;
 use crate::nodes::alert::watched::{Columns, number_at};
 use crate::state::States;
 use lambda::Input;
@@ -14,7 +14,7 @@ impl Operator {
     pub(super) fn watched_columns<'r>(
         &self,
         cx: &Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         rows: &'r Rows,
     ) -> Columns<'r> {
         let watched = if cx.readings.is_some() { self.watched.as_ref() } else { None };
@@ -25,7 +25,7 @@ impl Operator {
     pub(super) fn summarize(
         &self,
         cx: &mut Cx<'_>,
-        states: &States<Memory>,
+        states: &States<AlertState>,
         group: u32,
         (rows, row): (&Rows, usize),
         columns: &Columns<'_>,
@@ -35,7 +35,7 @@ impl Operator {
         };
         if !readings.has_thresholds {
             // A barrier may have deleted the group's state, and a loaded record may be older than that.
-            let is_active = |memory: &Memory| memory.level != Level::Ok || memory.clocks().is_some();
+            let is_active = |state: &AlertState| state.level != Level::Ok || state.clocks().is_some();
             readings.reload(states.peek(group).is_some_and(is_active));
             readings.has_thresholds = true;
             if let Some(watched) = &self.watched {
@@ -59,13 +59,13 @@ impl Operator {
     /// `level` is that of the group after a point or batch.
     pub(super) fn summarize_state(
         cx: &mut Cx<'_>,
-        states: &States<Memory>,
+        states: &States<AlertState>,
         group: u32,
         level: Level,
         time: Time,
     ) {
         let Some(records) = cx.readings.as_deref_mut() else { return };
-        let pending_since = states.peek(group).and_then(|memory| memory.clocks()?.pending_since(level));
+        let pending_since = states.peek(group).and_then(|state| state.clocks()?.pending_since(level));
         records.edit(group, |readings| readings.set_state(level, pending_since, time));
     }
 }

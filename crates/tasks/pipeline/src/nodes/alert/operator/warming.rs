@@ -4,7 +4,7 @@ use super::Operator;
 use crate::node::Cx;
 use crate::nodes::alert::evaluation::Evaluation;
 use crate::nodes::alert::levels::determine;
-use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::state::AlertState;
 use crate::state::States;
 use model::{Column, Level, Rows, Time, Value};
 use std::sync::Arc;
@@ -26,12 +26,12 @@ impl Operator {
     pub(super) fn warm_up(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Memory>,
+        states: &mut States<AlertState>,
         group: u32,
         evaluated: EvaluatedLevel<'_>,
     ) -> Level {
         // Checked first, because `get` marks the state as changed.
-        if states.peek(group).is_none_or(|memory| memory.warm_up.is_none()) {
+        if states.peek(group).is_none_or(|state| state.warm_up.is_none()) {
             return evaluated.level;
         }
         let Some(mut warm_up) = states.get(group).warm_up.take() else { return evaluated.level };

@@ -2,7 +2,7 @@
 
 use super::conflict::Conflict;
 use super::delays::Clocks;
-use super::departed::{EndedGroups, Legacy};
+use super::departed::{EndedGroups, RetainedState};
 use super::levels::SLOTS;
 use super::suppressed::{Search, SuppressedPoint};
 use super::timeline::{SeriesTiming, Timeline};
@@ -25,7 +25,7 @@ pub(super) struct Flapping {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Memory {
+pub(super) struct AlertState {
     pub level: Level,
     /// The group's earlier state has been looked up.
     pub looked_up: bool,
@@ -37,7 +37,7 @@ pub(super) struct Memory {
     /// States of the expressions, by slot. Empty while no expression has a state.
     lambdas: Box<[lambda::State]>,
     /// State that must outlive the group.
-    pub legacy: Option<Box<Legacy>>,
+    pub retained: Option<Box<RetainedState>>,
     /// State of groups that have ended. Only group 0 has it, whichever group that is.
     pub departed: Option<Box<EndedGroups>>,
     #[serde(skip)]
@@ -59,36 +59,36 @@ pub(super) struct Memory {
 
 /// The timeline of each state of a chunk, any warm-ups with their positions, and then the series of each timeline.
 /// Earlier releases end it after the first or the second part. It is empty for most alerts.
-pub(super) const TRAILER: Trailer<Memory> = Trailer {
+pub(super) const TRAILER: Trailer<AlertState> = Trailer {
     write: |states| {
-        let warm_ups = (0..).zip(states).filter_map(|(at, memory)| Some((at, memory.warm_up.as_deref()?)));
+        let warm_ups = (0..).zip(states).filter_map(|(at, state)| Some((at, state.warm_up.as_deref()?)));
         let warm_ups: Vec<(u32, &WarmUp)> = warm_ups.collect();
-        if warm_ups.is_empty() && states.iter().all(|memory| memory.timeline == Timeline::default()) {
+        if warm_ups.is_empty() && states.iter().all(|state| state.timeline == Timeline::default()) {
             return Vec::new();
         }
 
-        let timelines: Vec<&Timeline> = states.iter().map(|memory| &memory.timeline).collect();
+        let timelines: Vec<&Timeline> = states.iter().map(|state| &state.timeline).collect();
         let series: Vec<&[SeriesTiming]> =
-            states.iter().map(|memory| memory.timeline.series.as_slice()).collect();
+            states.iter().map(|state| state.timeline.series.as_slice()).collect();
         postcard::to_vec(&(timelines, warm_ups, series)).expect("plain values always encode")
     },
     read: |states, bytes| {
         let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
-        for (memory, timeline) in states.iter_mut().zip(timelines) {
-            memory.timeline = timeline;
+        for (state, timeline) in states.iter_mut().zip(timelines) {
+            state.timeline = timeline;
         }
 
         let (warm_ups, rest): (Vec<(u32, WarmUp)>, _) =
             if rest.is_empty() { (Vec::new(), rest) } else { postcard::take_from_bytes(rest)? };
         for (at, warm_up) in warm_ups {
-            let memory = states.get_mut(at as usize).ok_or("a warm-up has no state")?;
-            memory.warm_up = Some(Box::new(warm_up));
+            let state = states.get_mut(at as usize).ok_or("a warm-up has no state")?;
+            state.warm_up = Some(Box::new(warm_up));
         }
 
         let series: Vec<Vec<SeriesTiming>> =
             if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
-        for (memory, series) in states.iter_mut().zip(series) {
-            memory.timeline.series = series;
+        for (state, series) in states.iter_mut().zip(series) {
+            state.timeline.series = series;
         }
         Ok(())
     },
@@ -104,14 +104,15 @@ pub(crate) enum Standing {
 /// `states` are those of an alert node.
 pub(crate) fn standing(states: &dyn AnyStates, group: u32) -> Standing {
     let states: &dyn Any = states;
-    let Some(memory) = states.downcast_ref::<States<Memory>>().and_then(|states| states.peek(group)) else {
+    let Some(state) = states.downcast_ref::<States<AlertState>>().and_then(|states| states.peek(group))
+    else {
         return Standing::Ok;
     };
 
-    if memory.level != Level::Ok {
+    if state.level != Level::Ok {
         return Standing::Firing;
     }
-    let since = memory.clocks().and_then(|clocks| clocks.pending_since(Level::Ok));
+    let since = state.clocks().and_then(|clocks| clocks.pending_since(Level::Ok));
     since.map_or(Standing::Ok, |since| Standing::Pending { since })
 }
 
@@ -120,19 +121,20 @@ pub(crate) fn standing(states: &dyn AnyStates, group: u32) -> Standing {
 pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     let old: &dyn Any = old;
     let new: &mut dyn Any = new;
-    let (Some(old), Some(new)) = (old.downcast_ref::<States<Memory>>(), new.downcast_mut::<States<Memory>>())
+    let (Some(old), Some(new)) =
+        (old.downcast_ref::<States<AlertState>>(), new.downcast_mut::<States<AlertState>>())
     else {
         return;
     };
 
-    for (group, memory) in old.iter() {
-        new.get(group).timeline = memory.timeline.clone();
-        if let Some(subject) = memory.subject()
-            && memory.level != Level::Ok
+    for (group, state) in old.iter() {
+        new.get(group).timeline = state.timeline.clone();
+        if let Some(subject) = state.subject()
+            && state.level != Level::Ok
         {
             new.get(group).set_subject(subject.clone());
         }
-        if let Some(clocks) = memory.clocks() {
+        if let Some(clocks) = state.clocks() {
             new.get(group).clocks_mut(|| clocks.clone());
         }
     }
@@ -158,7 +160,7 @@ struct ExpiryState {
     history: Option<Box<History>>,
 }
 
-impl Memory {
+impl AlertState {
     pub fn clocks(&self) -> Option<&Clocks> {
         match &self.history {
             Extra::None | Extra::History(_) => None,
@@ -223,9 +225,10 @@ impl Memory {
     }
 
     /// Returns the state that must outlive the group `id`.
-    pub fn legacy(&mut self, id: &Name) -> &mut Legacy {
-        let new = || Box::new(Legacy { group: id.clone(), found: false, inhibits: false, open: false });
-        self.legacy.get_or_insert_with(new)
+    pub fn retained(&mut self, id: &Name) -> &mut RetainedState {
+        let new =
+            || Box::new(RetainedState { group: id.clone(), found: false, inhibits: false, open: false });
+        self.retained.get_or_insert_with(new)
     }
 
     pub fn last(&self) -> Option<Time> {
