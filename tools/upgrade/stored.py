@@ -104,12 +104,6 @@ EXCLUSIONS = [
         "On a slow machine the rejoin outlasts the idle timeout of this node. The later stages compare it.",
     ),
     (
-        "9233c7a7-isolated",
-        r"""\w+ incidents\[\w+/ops .*case="urgent_recovery"}\]: \['firing [^']*', 'resolved [^']*'\], expected \[\]$""",
-        "A known fault, also of the release: a group that is flushed during a slow backfill notifies again of an alert "
-        "that the isolated member has resolved.",
-    ),
-    (
         "9233c7a7",
         r"\w+ /alerts\?limit=1000\.alerts\[inhibited/a .*\]\.inhibited: True",
         "The release did not show that inhibit_rules holds an alert.",

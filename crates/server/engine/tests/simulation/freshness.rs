@@ -3,8 +3,10 @@
 use super::stage::Scene;
 use super::writers::write_lines;
 use catalog::received::RECEIVED;
+use engine::Engine;
 use engine::clock::wall;
 use serde_json::json;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use test_engine::receivers::{CRITICAL, OK, TOPIC, group_id, handler, prometheus_alert};
 use test_support::http::{Response, Server};
@@ -12,6 +14,9 @@ use test_support::{until, until_async};
 use tokio::time::sleep;
 
 pub const DELAY: Duration = Duration::from_secs(12);
+
+/// The `group_interval` of the receiver `routed`.
+const GROUP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Three members. After [`DELAY`], the receivers `reminded` and `routed` get reminders, and `later` gets escalations.
 pub async fn with_timers() -> Scene {
@@ -133,6 +138,41 @@ fn the_rejoin_closes_the_groups_that_recovered_in_isolation_and_pages_nobody() {
         }
         scene.story.close().await;
     });
+}
+
+#[test]
+fn a_slow_backfill_does_not_page_again_for_an_alert_that_recovered_in_isolation() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.kill_majority().await;
+        // The backfill of these writes takes several round trips.
+        for _ in 0..1000 {
+            scene.write(3, &["brief"], CRITICAL).await;
+        }
+        until("the page", || pages(&scene, "brief") == [0, 0, 1]).await;
+        scene.write(3, &["brief"], OK).await;
+        scene.wait_for(&["brief"], OK).await;
+
+        for (from, to) in [(1, 2), (1, 3), (2, 3)] {
+            scene.story.cluster.net.slow_down(from, to, Duration::from_millis(100));
+        }
+        scene.story.restart_all().await.unwrap();
+        until_async("the backfilled failure", async || is_firing(&scene, "brief").await).await;
+        sleep(GROUP_INTERVAL).await;
+        assert!(is_firing(&scene, "brief").await, "the backfill must outlast a flush of the group");
+
+        scene.settle().await;
+        assert_eq!(pages(&scene, "brief"), [0, 0, 1]);
+        scene.story.close().await;
+    });
+}
+
+/// Whether the first member has a host's alert as firing.
+async fn is_firing(scene: &Scene, host: &'static str) -> bool {
+    let alert = async move |engine: Arc<Engine>| {
+        engine.catalog().alerting().topics.alert(TOPIC, host, "t").is_some_and(|alert| alert.is_firing())
+    };
+    scene.on(1, alert).await
 }
 
 #[test]
