@@ -110,6 +110,8 @@ pub mod kind {
     pub const ASK_STORE: u32 = 53;
     /// Asks from which checkpoint a member has converted its catalog.
     pub const CONVERTED_INDEX: u32 = 54;
+    /// Asks whether a member has points from an isolation that the cluster lacks.
+    pub const POINTS_TO_BACKFILL: u32 = 55;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -58,6 +58,7 @@ fn of_notifier(samples: &mut Samples) {
 
 fn of_isolation(samples: &mut Samples) {
     call::<isolation::backfill_notice::Backfilling>(samples, "Backfilling");
+    call::<isolation::shares::HasPointsToBackfill>(samples, "HasPointsToBackfill");
     samples.constants("isolation key", "server/isolation/src/copy.rs");
     value::<isolation::copy::Begin>(samples, "start of isolation");
     value::<isolation::copy::RecentSeries>(samples, "series before the isolation");

@@ -10,6 +10,7 @@ pub mod coverage;
 pub mod on_call;
 mod recover;
 mod rejoin;
+pub mod shares;
 mod transitions;
 mod view;
 
@@ -21,6 +22,7 @@ use member::host::Host;
 use member::membership::{Membership, WriteTarget};
 use member::options::Options;
 use parking_lot::Mutex;
+use shares::OwnShare;
 use status::ClusterError;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -51,6 +53,7 @@ pub struct Isolator<E> {
     cluster: Option<Arc<Member>>,
     data_dir: Arc<DataDir>,
     started: Instant,
+    own_share: Arc<OwnShare>,
     /// The engine that runs while this member is isolated.
     nested: watch::Sender<Option<Arc<E>>>,
     /// In a nested engine, this orders silences and acknowledgements. It has the cluster once they are merged, because later
@@ -63,7 +66,7 @@ pub struct Isolator<E> {
 }
 
 impl<E: Engine> Isolator<E> {
-    /// Also begins to serve the notices of other members' backfills.
+    /// Also begins to serve the calls of other members' backfills.
     pub fn new(
         host: Arc<Host>,
         membership: Arc<dyn Membership>,
@@ -72,6 +75,7 @@ impl<E: Engine> Isolator<E> {
     ) -> Isolator<E> {
         backfill_notice::serve(&host);
         Isolator {
+            own_share: OwnShare::serve(host.clone()),
             host,
             membership,
             cluster,

@@ -4,6 +4,7 @@
 use crate::backfill_notice::Backfilling;
 use crate::copy::Begin;
 use crate::on_call::Phase;
+use crate::shares::wait_for_other_shares;
 use crate::{Engine, Isolator};
 use alerting::log::GroupKey;
 use alerting::results::Content;
@@ -84,7 +85,7 @@ impl<E: Engine> Isolator<E> {
         doubted.retain(|key, content| self.catalog().alerting().is_contradicted(key, content, fork));
 
         let points = tokio::select! {
-            points = self.backfill_all(nested, fork) => points?,
+            points = self.backfill_before_new_writes(nested, fork) => points?,
             never = announcing => never,
         };
 
@@ -119,6 +120,18 @@ impl<E: Engine> Isolator<E> {
         let quorum_times = self.membership.call_all(&GetQuorumTime).await.received;
         let gap = Duration::from_nanos((shard::clock::wall() - gap_began).max(0) as u64);
         quorum_times.iter().all(|(_, time)| *time < gap)
+    }
+
+    /// Backfills all points, and keeps writes paused while other members backfill points of the same series.
+    async fn backfill_before_new_writes(&self, nested: &E, fork: u64) -> Result<u64, Failure> {
+        let points = self.backfill_all(nested, fork).await?;
+        self.own_share.set_backfilled(true);
+
+        let writers = nested.isolator().catalog().alerting().writers_throughout();
+        if writers == Writers::Shared {
+            wait_for_other_shares(&self.host, &*self.membership).await;
+        }
+        Ok(points)
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.

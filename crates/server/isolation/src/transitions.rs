@@ -128,6 +128,7 @@ impl<E: Engine> Isolator<E> {
             rejoined = self.rejoin(&isolated) => rejoined,
             () = self.membership.wait_for_quorum_loss(abort_after) => Err(transient!("quorum was lost again")),
         };
+        self.own_share.set_backfilled(false);
 
         match rejoined {
             Ok(rejoined) => self.end_isolation(isolated, rejoined).await,

@@ -52,6 +52,7 @@ pub(crate) mod store_relays;
 mod unsent;
 mod voters;
 
+pub use join::BACKFILL_TIMEOUT;
 pub use machine::is_clustered;
 
 use crate::catalog_lock::CatalogGuard;

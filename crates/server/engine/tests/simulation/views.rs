@@ -320,15 +320,11 @@ fn members_that_are_all_isolated_page_and_close_the_incident_after_the_rejoin() 
         fleet.assert_changes("h0", &[CRITICAL]);
         fleet.assert_quiet(&["deadman", "count"]);
 
-        let isolated_until = fleet.second as i64 * model::units::SECOND;
         fleet.rejoin().await;
         fleet.assert_changes("h0", &[CRITICAL, OK]);
         fleet.assert_changes("h1", &[CRITICAL]);
         assert!(fleet.scene.story.receivers.accepted("deadman").is_empty());
-
-        // A new point can close the last window before every member has backfilled its share.
-        let counts = fleet.scene.story.receivers.accepted("count");
-        assert!(counts.iter().all(|count| count.time > isolated_until), "{counts:?}");
+        assert!(fleet.scene.story.receivers.accepted("count").is_empty());
         fleet.scene.story.close().await;
     });
 }

@@ -31,7 +31,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long to wait for an isolated member's backfill.
-const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
+pub const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long deliveries continue during an election of the control group, or after a pause of this process.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,0 +1,67 @@
+//! Members that were isolated at the same time can each have a share of a series' points. A member that has backfilled its share
+//! holds new writes until the others have backfilled theirs, or a new point would close a window that lacks them.
+
+use member::calls::{Call, Envelope, kind};
+use member::clustered::BACKFILL_TIMEOUT;
+use member::host::Host;
+use member::membership::Membership;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Asks whether a member has points from an isolation that the cluster lacks.
+#[derive(Serialize, Deserialize)]
+pub struct HasPointsToBackfill;
+
+impl Call for HasPointsToBackfill {
+    type Response = bool;
+    const ENVELOPE: Envelope = Envelope::Own(kind::POINTS_TO_BACKFILL);
+}
+
+/// The progress of this member's backfill, as the others see it.
+pub(crate) struct OwnShare {
+    host: Arc<Host>,
+    /// True from the end of a backfill to the end of its rejoin.
+    is_backfilled: AtomicBool,
+}
+
+impl OwnShare {
+    pub fn serve(host: Arc<Host>) -> Arc<OwnShare> {
+        let share = Arc::new(OwnShare { host, is_backfilled: AtomicBool::new(false) });
+        share.host.calls.serve(&share, |share, HasPointsToBackfill| async move {
+            share.host.is_isolated() && !share.is_backfilled.load(Relaxed)
+        });
+        share
+    }
+
+    pub fn set_backfilled(&self, is_backfilled: bool) {
+        self.is_backfilled.store(is_backfilled, Relaxed);
+    }
+}
+
+/// Waits until no other member has points to backfill, for [`BACKFILL_TIMEOUT`] at most.
+pub(crate) async fn wait_for_other_shares(host: &Host, membership: &dyn Membership) {
+    if !host.catalog().has_version_6() {
+        return;
+    }
+
+    let backfilled = async {
+        while membership
+            .call_all(&HasPointsToBackfill)
+            .await
+            .received
+            .iter()
+            .any(|(_, has_points)| *has_points)
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(BACKFILL_TIMEOUT, backfilled).await.is_err() {
+        tracing::warn!(
+            "accepting writes although a backfill has not ended; its remaining points may be late"
+        );
+    }
+}
