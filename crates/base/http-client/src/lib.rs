@@ -86,9 +86,8 @@ pub fn client_without_redirects(tls: &Tls) -> Result<Client, SettingError> {
 
 fn builder(mut config: rustls::ClientConfig, target: Target, redirects: Policy) -> ClientBuilder {
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let mut builder = pool::configure(Client::builder())
+    let mut builder = proxy::configure(pool::configure(Client::builder()))
         .user_agent(AGENT)
-        .proxy(environment_proxy())
         .default_headers(header::HeaderMap::from_iter([(OUTBOUND, header::HeaderValue::from_static("1"))]))
         // Names of headers as Kapacitor writes them: simple receivers compare them letter by letter.
         .http1_title_case_headers()

@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use gofmt::url::escape;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use reqwest::Url;
+use reqwest::{ClientBuilder, Url};
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
@@ -14,6 +14,16 @@ static ENVIRONMENT: LazyLock<Matcher> = LazyLock::new(Matcher::from_system);
 /// Replaces reqwest's own use of the environment, which has no exception for loopback.
 pub fn environment_proxy() -> reqwest::Proxy {
     reqwest::Proxy::custom(proxy_for)
+}
+
+/// Installs [`environment_proxy`] only if there is one, because reqwest then parses each request's URL several more times.
+pub(crate) fn configure(builder: ClientBuilder) -> ClientBuilder {
+    let variables = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY", "all_proxy"];
+    if variables.iter().any(|name| std::env::var_os(name).is_some()) {
+        builder.proxy(environment_proxy())
+    } else {
+        builder.no_proxy()
+    }
 }
 
 /// The URL of the environment's proxy for a request, with its credentials.

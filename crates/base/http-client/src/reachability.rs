@@ -87,6 +87,11 @@ where
 
 /// Reports the server or the proxy of a request that has no response yet.
 pub(crate) fn report_http(url: &Url) {
+    let is_observed = OBSERVER.try_with(|_| ()).is_ok();
+    if !is_observed {
+        return;
+    }
+
     let proxy = crate::proxy::proxy_for(url);
     let url = proxy.as_ref().unwrap_or(url);
     if let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) {
