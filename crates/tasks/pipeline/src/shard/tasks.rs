@@ -13,6 +13,7 @@ use crate::traces::Traces;
 use crate::view::IncomingRun;
 use model::{Name, SeriesTable, Time};
 use slab::Slab;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
@@ -108,6 +109,9 @@ pub(crate) struct Tasks {
     ranks: Vec<u32>,
     /// The tasks with nodes that want ticks.
     timed: BTreeMap<Name, usize>,
+    /// By slot: a cache of [`RunningTask::due`], so that a tick need not visit the nodes of every task. Each
+    /// mutable access to a task clears its entry.
+    dues: Vec<Cell<Option<Time>>>,
     failed: BTreeMap<Name, usize>,
     /// The number of tasks whose graphs are not light.
     heavy: usize,
@@ -124,6 +128,7 @@ impl Tasks {
             by_id,
             ranks: Vec::new(),
             timed,
+            dues: Vec::new(),
             failed,
             heavy: 0,
             index: TaskIndex::new(shard, shards),
@@ -144,6 +149,8 @@ impl Tasks {
         self.heavy += usize::from(!task.graph.is_light());
         running.arrivals = self.index.add(task, slot);
         self.slots.insert(running);
+        self.dues.resize(self.slots.capacity(), Cell::default());
+        self.dues[slot].set(None);
     }
 
     pub fn remove(&mut self, slot: usize) -> RunningTask {
@@ -159,6 +166,7 @@ impl Tasks {
 
     /// Marks a task as failed. It takes no more points.
     pub fn fail(&mut self, slot: usize, failure: Failure) {
+        self.dues[slot].set(None);
         let running = &mut self.slots[slot];
         running.failed = Some(failure.clone());
         running.task.fail(self.shard, failure);
@@ -203,6 +211,14 @@ impl Tasks {
         self.timed.values().copied()
     }
 
+    /// The time of a task's next tick.
+    pub fn due(&self, slot: usize) -> Time {
+        let due = self.dues[slot].get().unwrap_or_else(|| self.slots[slot].due());
+        debug_assert_eq!(due, self.slots[slot].due(), "the cache is outdated");
+        self.dues[slot].set(Some(due));
+        due
+    }
+
     /// In order of the ids.
     pub fn iter(&self) -> impl Iterator<Item = &RunningTask> {
         self.slots().map(|slot| &self.slots[slot])
@@ -210,6 +226,7 @@ impl Tasks {
 
     /// In no particular order.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut RunningTask> {
+        self.dues.fill(Cell::default());
         self.slots.iter_mut().map(|(_, running)| running)
     }
 
@@ -233,6 +250,7 @@ impl Index<usize> for Tasks {
 
 impl IndexMut<usize> for Tasks {
     fn index_mut(&mut self, slot: usize) -> &mut RunningTask {
+        self.dues[slot].set(None);
         &mut self.slots[slot]
     }
 }

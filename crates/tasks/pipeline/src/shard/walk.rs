@@ -383,7 +383,7 @@ impl Shard {
     pub(crate) fn next_due(&self) -> Time {
         self.tasks
             .timed()
-            .map(|at| self.tasks[at].due())
+            .map(|at| self.tasks.due(at))
             .fold(self.sweep.min(self.stopped_tasks_due()), Time::min)
     }
 
@@ -391,7 +391,7 @@ impl Shard {
     /// the groups that have been idle for that many nanoseconds.
     pub fn tick(&mut self, index: u64, clock: Time, idle: Option<i64>, effects: &mut Effects) {
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
-        let due: Vec<usize> = self.tasks.timed().filter(|at| self.tasks[*at].due() <= clock).collect();
+        let due: Vec<usize> = self.tasks.timed().filter(|at| self.tasks.due(*at) <= clock).collect();
         for at in due {
             self.discount_failing_queries(at, clock);
             self.withhold_counts(at, clock);
