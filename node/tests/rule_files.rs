@@ -230,8 +230,9 @@ fn a_store_that_fails_resolves_nothing_and_raises_one_alert() {
 #[test]
 fn recorded_series_are_written_and_end_with_a_stale_marker() {
     let setup = Setup::start("", &[]);
+    // The search for orphans learns a group's interval within a second. `for` keeps the deletion later than that.
     let recording =
-        "      - {record: 'host:load', expr: load}\n      - {alert: Busy, expr: 'host:load > 1'}\n";
+        "      - {record: 'host:load', expr: load}\n      - {alert: Busy, expr: 'host:load > 1', for: 2s}\n";
     setup.store.set("load", &[("db1", 2.0), ("db2", 0.5)]);
     setup.apply(&format!("{HOSTS}{recording}"), &[]);
     setup.store.expect_written("host:load{host=db2}", "0.5");

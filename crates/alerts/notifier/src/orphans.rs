@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use successors::Successors;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Orphans in one command.
 const BATCH_MAX: usize = 500;
@@ -55,7 +55,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
             timers = Timers { next: is_responsible(&host).then(Instant::now), ..Timers::default() };
         }
 
-        _ = timeout(PAUSE, follow_delays(&host, &mut timers.delays)).await;
+        sleep(PAUSE).await;
         // The sender lives as long as `host`.
         match timers.next {
             Some(next) => {
@@ -63,20 +63,6 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
             }
             None => _ = defined.changed().await,
         }
-    }
-}
-
-/// Keeps `delays` current between searches, because a task can be defined, fire and be deleted within one pause.
-async fn follow_delays(host: &Host, delays: &mut Delays) -> ! {
-    let mut defined = host.replicated.defined.subscribe();
-    loop {
-        let index = *defined.borrow_and_update();
-        host.wait_routed(index).await;
-        if is_responsible(host) {
-            let tasks = host.runs.known.lock().tasks.clone();
-            delays.update(&host.catalog(), tasks.values().map(|(_, task)| &**task));
-        }
-        _ = defined.changed().await;
     }
 }
 
