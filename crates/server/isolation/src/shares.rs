@@ -49,13 +49,7 @@ pub(crate) async fn wait_for_other_shares(host: &Host, membership: &dyn Membersh
     }
 
     let backfilled = async {
-        while membership
-            .call_all(&HasPointsToBackfill)
-            .await
-            .received
-            .iter()
-            .any(|(_, has_points)| *has_points)
-        {
+        while has_any_peer_points(membership).await {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
@@ -64,4 +58,9 @@ pub(crate) async fn wait_for_other_shares(host: &Host, membership: &dyn Membersh
             "accepting writes although a backfill has not ended; its remaining points may be late"
         );
     }
+}
+
+async fn has_any_peer_points(membership: &dyn Membership) -> bool {
+    let responses = membership.call_all(&HasPointsToBackfill).await.received;
+    responses.iter().any(|(_, has_points)| *has_points)
 }

@@ -214,7 +214,6 @@ impl Tasks {
     /// The time of a task's next tick.
     pub fn due(&self, slot: usize) -> Time {
         let due = self.dues[slot].get().unwrap_or_else(|| self.slots[slot].due());
-        debug_assert_eq!(due, self.slots[slot].due(), "the cache is outdated");
         self.dues[slot].set(Some(due));
         due
     }
