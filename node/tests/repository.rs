@@ -7,10 +7,10 @@ use std::process::Command;
 use test_support::checkout::{package_directory, root};
 
 /// The packages in the order of the data flow. Each may use only those before it.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member inspect notifier isolation test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
+const DATA_FLOW: &str = "stored test-support simulator gofmt limits model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member inspect notifier isolation test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
-const OWNED: [(&str, &str); 10] = [
+const OWNED: [(&str, &str); 11] = [
     ("promql-parser", "promql"),
     ("plotters", "chart"),
     ("lettre", "handler"),
@@ -21,13 +21,14 @@ const OWNED: [(&str, &str); 10] = [
     ("hyper", "api"),
     ("openraft", "cluster"),
     ("foca", "cluster"),
+    ("rmp-serde", "stored"),
 ];
 
 /// Dependencies that the order above would allow, but that would make an edit rebuild far more.
 const FORBIDDEN: [(&str, &str); 2] = [("cluster", "farad-catalog"), ("shard", "farad-cluster")];
 
 /// Crates whose results depend only on their input.
-const PURE: &str = "gofmt status model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert ide console-pages";
+const PURE: &str = "stored gofmt status model line inputs tick lambda influxql template prometheus-rules promql pipeline flux alert-types routing alerting timeline catalog convert ide console-pages";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.

@@ -11,9 +11,11 @@ mod samples;
 mod source;
 #[cfg(test)]
 mod tests;
+mod versioned;
 
 pub use generate::Hint;
 pub use samples::Samples;
+pub use stored::Encoding;
 
 use serde::Deserialize;
 use std::fs;
@@ -22,12 +24,12 @@ use std::path::Path;
 
 const HOW_TO_EVOLVE: &str = "\
 Released builds have stored and sent these bytes. To evolve a format (see docs/internals/formats.md):
-  - Never change existing bytes: do not add, remove, reorder or retype fields, or insert or reorder variants.
-  - Append a variant, or add a new version of the type and convert the old one on read.
+  - A type in the encoding of the crate `stored` may gain variants, and fields with `#[serde(default)]`.
+    After a rename, keep the stored name with `#[serde(rename)]`.
+  - A type in plain postcard may only gain variants at its end.
   - Gate new commands and messages on the cluster version.
-  - Keep old decoders in crates/upgrade.
   - Add the new samples with `UPDATE=1 cargo test --workspace --lib golden`, and run `make upgrade-test`.
-If you only renamed a field or variant, rename it in the sample file too, and leave the `bytes:` lines alone.";
+Never change the `bytes:` line of a sample.";
 
 /// One inserted variant breaks all samples after it. The first few show the cause.
 const SHOWN_MAX: usize = 10;

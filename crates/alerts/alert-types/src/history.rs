@@ -93,8 +93,8 @@ pub struct Cause {
     pub fields: String,
     /// Topic and id of each handler that got the event, or a later one with the same level.
     pub notified: Vec<(Name, Name)>,
-    /// Someone acknowledged the alert at this level. The catalog stores this beside the cause.
-    #[serde(skip)]
+    /// Someone acknowledged the alert at this level.
+    #[serde(default)]
     pub is_acknowledged: bool,
 }
 

@@ -50,9 +50,7 @@ pub struct SilenceSpec {
     pub until: Time,
     pub author: String,
     pub comment: String,
-    /// With a zone, `every` is whole days, and the windows keep their local times. Commands and the store carry it beside
-    /// the other fields, whose encoding is released.
-    #[serde(skip)]
+    /// With a zone, `every` is whole days, and the windows keep their local times.
     pub zone: Option<Arc<Zone>>,
 }
 

@@ -36,7 +36,7 @@ impl Restarting {
     fn publish(&mut self, event: Event) -> QueueChanges {
         let events = vec![Arc::new(event)];
         let limits = OutboxLimits::default();
-        published(self.apply(Command::PublishEvents { events, now: 100, limits }))
+        published(self.apply(Command::publish(events, 100, limits)))
     }
 
     fn define(&mut self, topic: &str, handler: HandlerSpec) -> Result<Outcome, Rejection> {

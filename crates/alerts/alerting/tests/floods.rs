@@ -29,7 +29,7 @@ fn task_event(member: &Member, task: &str, id: &str, previous_level: Level, leve
 
 fn report(member: &mut Member, task: &str, id: &str, before: Level, level: Level) -> Vec<(Level, Level)> {
     let events = vec![task_event(member, task, id, before, level).into()];
-    notified(member, Command::PublishEvents { events, now: 1, limits: OutboxLimits::default() })
+    notified(member, Command::publish(events, 1, OutboxLimits::default()))
 }
 
 fn receive(member: &mut Member, id: &str, level: Level, until: i64) -> Vec<(Level, Level)> {

@@ -3,29 +3,22 @@
 use crate::common::{Member, event};
 use alerting::{Disposition, Order};
 use catalog::key::Key;
-use catalog::{Command, OutboxLimits, Outcome};
+use catalog::{Command, OutboxLimits, Outcome, PublishedEvent};
 use model::{Event, Level};
 use std::sync::Arc;
 
 /// Publishes an event for each log index and task, restarts the member, and returns the indexes of those that were new.
 fn publish(member: &mut Member, order: Order, events: &[(u64, &str)]) -> Vec<u64> {
     let of_task = |&(index, task): &(u64, &str)| {
-        (
-            Arc::new(Event {
-                task: task.into(),
-                ..Event::clone(&event(0, index, &["t"], "e", Level::Critical))
-            }),
-            0,
-        )
+        let event =
+            Event { task: task.into(), ..Event::clone(&event(0, index, &["t"], "e", Level::Critical)) };
+        PublishedEvent { revision: Some(0), ..Arc::new(event).into() }
     };
     let events = events.iter().map(of_task).collect();
 
     let now = 100;
     let limits = OutboxLimits::default();
-    let outcome = member.apply(&match order {
-        Order::Task => Command::PublishEventsAhead { events, now, limits },
-        Order::Shard => Command::PublishEventsOfRuns { events, now, limits },
-    });
+    let outcome = member.apply(&Command::Publish { order, events, now, limits });
 
     member.restart();
     let Ok(Outcome::Published(published)) = outcome else { panic!("{outcome:?}") };

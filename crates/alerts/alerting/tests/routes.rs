@@ -93,7 +93,7 @@ impl Story {
         }
         event.state.duration = self.now - self.starts[host];
         adjust(&mut event);
-        Command::PublishEvents { events: vec![event.into()], now: self.now, limits: OutboxLimits::default() }
+        Command::publish(vec![event.into()], self.now, OutboxLimits::default())
     }
 
     fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {

@@ -117,7 +117,7 @@ fn the_oldest_deliveries_are_dropped_and_counted() {
     let limits = OutboxLimits { bytes_max: 10, ..limits };
     assert_eq!(member.publish(vec![critical(6)], limits).dropped.len(), 3);
     let limits = OutboxLimits { age_max: 5, ..OutboxLimits::default() };
-    let late = Command::PublishEvents { events: vec![critical(7)], now: 100, limits };
+    let late = Command::publish(vec![critical(7)], 100, limits);
     let Ok(Outcome::Published(published)) = member.apply(&late) else {
         panic!("publishing is never refused")
     };
@@ -184,7 +184,7 @@ fn handlers_are_checked() {
 
 #[test]
 fn newer_and_damaged_records_are_named() {
-    let mut bytes = Command::DeleteTask { id: "a".into() }.encode();
+    let mut bytes = Command::DeleteTask { id: "a".into() }.encode(catalog::Encoding::Version5);
     bytes[0] = 9;
     assert_matches!(Command::decode(&bytes), Err(Error::Version { found: 9, .. }));
 

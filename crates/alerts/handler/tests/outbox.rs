@@ -34,8 +34,7 @@ impl Member {
         let events = events.to_vec();
         let now = common::now();
         let limits = OutboxLimits::default();
-        let Outcome::Published(published) = self.apply(&Command::PublishEvents { events, now, limits })
-        else {
+        let Outcome::Published(published) = self.apply(&Command::publish(events, now, limits)) else {
             panic!("publishing returns what was published")
         };
         let made = published.deliveries.len();

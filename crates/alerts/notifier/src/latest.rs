@@ -4,7 +4,7 @@ use alerting::Alert;
 use alerting::plan::LatestValues;
 use alerting::scripts::task_of_topic;
 use futures::future::{join, join_all};
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use model::{Event, Name};
@@ -22,7 +22,7 @@ pub struct GetLatest(pub Arc<AlertIds>);
 
 impl Call for GetLatest {
     type Response = Vec<Event>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::LATEST);
+    const KIND: u32 = kind::LATEST;
 }
 
 /// How long a reminder waits for a busy worker. It leaves time to respond with the events of the others.

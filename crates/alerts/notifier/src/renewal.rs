@@ -1,7 +1,7 @@
 //! Distinguishes renewals of received alerts from recoveries, and grants [leases](member::leases) on all members.
 
 use catalog::received::RECEIVED;
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::leases::Report;
 use member::membership::Membership;
@@ -25,7 +25,7 @@ pub struct Renew(Vec<(Name, Time)>);
 
 impl Call for Renew {
     type Response = ();
-    const ENVELOPE: Envelope = Envelope::Own(kind::RENEW);
+    const KIND: u32 = kind::RENEW;
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {

@@ -148,7 +148,7 @@ async fn publish(engine: &Engine, mut events: Vec<Event>) {
     let events = events.into_iter().zip(first.sequence..).map(identified).collect();
 
     let limits = engine.outbox_limits();
-    if let Err(error) = engine.propose(Command::PublishEvents { events, now: wall(), limits }).await {
+    if let Err(error) = engine.propose(Command::publish(events, wall(), limits)).await {
         tracing::warn!(%error, topic = BUILT_IN, "cannot publish alerts about Farad itself; retrying");
     }
 }

@@ -6,7 +6,7 @@ use crate::Listeners;
 use catalog::{Member, MemberId, MemberStatus};
 use engine::Engine;
 use futures::future::join_all;
-use member::calls::{Call, Envelope};
+use member::calls::Call;
 use member::membership::CALL_TIMEOUT;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub(crate) struct GetAddress {
 
 impl Call for GetAddress {
     type Response = Option<String>;
-    const ENVELOPE: Envelope = Envelope::Own(cluster::carrier::kind::SUBSCRIPTION_ADDRESS);
+    const KIND: u32 = cluster::carrier::kind::SUBSCRIPTION_ADDRESS;
 }
 
 pub(crate) fn serve(listeners: &Arc<Listeners>) {

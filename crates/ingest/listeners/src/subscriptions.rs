@@ -12,7 +12,7 @@ use engine::SUBSCRIBER;
 use engine::status::Problem;
 use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, SubscriptionSpec};
 use limits::Failure;
-use member::calls::{Call, Envelope};
+use member::calls::{Call, kind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -70,12 +70,17 @@ pub struct Unsubscribe;
 
 impl Call for Unsubscribe {
     type Response = Option<String>;
-    const ENVELOPE: Envelope = Envelope::Own(member::calls::kind::UNSUBSCRIBE);
+    const KIND: u32 = kind::UNSUBSCRIBE;
 }
 
-member::gather_calls! {
-    OpenPorts => Vec<String>, 7, 8;
-    Subscribe => Option<String>, 8, 5;
+impl Call for OpenPorts {
+    type Response = Vec<String>;
+    const KIND: u32 = kind::OPEN_PORTS;
+}
+
+impl Call for Subscribe {
+    type Response = Option<String>;
+    const KIND: u32 = kind::SUBSCRIBE;
 }
 
 pub(crate) fn start(listeners: &Arc<Listeners>) {

@@ -9,8 +9,8 @@ use test_support::golden::{self, Hint};
 fn formats_are_unchanged() {
     golden::check("jobs", |samples| {
         samples.hint("Var.value", Hint::Text("1.5"));
-        samples.generated("RECORDING request", encode_request::<Order>, decode_request::<Order>);
-        samples.generated("RECORDING response", encode_response::<Order>, decode_response::<Order>);
+        samples.versioned("RECORDING request", encode_request::<Order>, decode_request::<Order>);
+        samples.versioned("RECORDING response", encode_response::<Order>, decode_response::<Order>);
         samples.generated("replay outcome", Outcome::encode, |bytes| {
             Outcome::decode(bytes).ok_or("it is invalid")
         });

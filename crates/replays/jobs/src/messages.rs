@@ -4,7 +4,7 @@ use crate::piece::{Piece, PieceRequest};
 use crate::points::Points;
 use crate::registry::Progress;
 use crate::requests::{Comparison, NewReplay, Trial};
-use member::calls::{Call, Envelope};
+use member::calls::Call;
 use member::task_stats::TaskStats;
 use model::Name;
 use serde::{Deserialize, Serialize};
@@ -62,5 +62,5 @@ pub struct ReplayedTask {
 
 impl Call for Order {
     type Response = Result<Reply, String>;
-    const ENVELOPE: Envelope = Envelope::Own(cluster::carrier::kind::RECORDING);
+    const KIND: u32 = cluster::carrier::kind::RECORDING;
 }

@@ -222,7 +222,7 @@ impl Jobs {
         };
         let index = self.engine.propose(Command::BeginReplay { replay }).await?.index;
 
-        running.job.set_task(prepared.task.clone(), prepared.definition.encode());
+        running.job.set_task(prepared.task.clone(), prepared.definition.encode(catalog::Encoding::Current));
         if let Some(jobs) = self.weak.upgrade() {
             tokio::spawn(jobs.play(new, prepared, running));
         }

@@ -140,7 +140,7 @@ impl<W: World> Recorder<W> {
     fn event(&mut self, event: Event, now: Time) {
         let event = Arc::new(event);
         let limits = OutboxLimits::default();
-        let published = self.apply(&Command::PublishEvents { events: vec![event.clone()], now, limits });
+        let published = self.apply(&Command::publish(vec![event.clone()], now, limits));
         let Some(decision) = published.decisions.first() else { return };
 
         // An inhibited recovery still reaches the receivers that know of the failure.

@@ -1,7 +1,7 @@
 //! Passes the commands about alerts to the [`Facts`].
 
-use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
-use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
+use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, PublishedEvent, Rejection};
+use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, Silences};
 use alerting::record::SelectedAlert;
 use alerting::rejoin::REJOIN_MAX;
 use alerting::resets::Resets;
@@ -27,24 +27,8 @@ impl Catalog {
     pub(crate) fn publish(&mut self, command: &Command) -> Result<Outcome, Rejection> {
         let state: &mut Facts = &mut self.alerting;
         Ok(Outcome::Published(match command {
-            Command::PublishEvents { events, now, limits } => {
-                state.publish(Order::Shard, events, context(now, limits))
-            }
-            Command::PublishEventsOfRuns { events, now, limits } => {
-                self.publish_of_runs(Order::Shard, events, context(now, limits))
-            }
-            Command::PublishEventsAhead { events, now, limits } => {
-                self.publish_of_runs(Order::Task, events, context(now, limits))
-            }
-            Command::PublishCountedEvents { order, events, superseded, now, limits } => {
-                let published = self.publish_of_runs(*order, events, context(now, limits));
-                self.alerting.count_superseded(&published.decisions, superseded);
-                published
-            }
-            Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits } => {
-                let published = self.publish_of_terms(*order, events, terms, context(now, limits));
-                self.alerting.count_superseded(&published.decisions, superseded);
-                published
+            Command::Publish { order, events, now, limits } => {
+                self.publish_events(*order, events, context(now, limits))
             }
             Command::RecordPlans { member, results, now, limits } => {
                 state.record(*member, results, context(now, limits))
@@ -115,9 +99,6 @@ impl Catalog {
             Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 
             Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,
-            Command::PutZonedSilence { silence, zone, now } => {
-                state.put_silence(&SilenceSpec { zone: Some(zone.clone()), ..silence.clone() }, *now)?;
-            }
             Command::EndSilence { id, now } => state.end_silence(id, *now),
             Command::Acknowledge { alerts, author, comment, now } => {
                 state.acknowledge(&of_all_sources(alerts), author, comment, *now)?
@@ -141,54 +122,48 @@ impl Catalog {
     }
 
     /// The events of lost entries count as replays, and leave the marks as they are.
-    fn publish_of_terms(
+    fn publish_events(
         &mut self,
         order: Order,
-        events: &[(Arc<Event>, u64)],
-        terms: &[u64],
+        events: &[PublishedEvent],
         context: ApplyContext,
     ) -> QueueChanges {
         let mut kept = Vec::with_capacity(events.len());
         let mut lost = Vec::new();
-        for (at, ((event, revision), term)) in events.iter().zip(terms).enumerate() {
-            if self.is_entry_lost(event.identity, *term) {
-                lost.push((at, event.identity));
+        for (at, published) in events.iter().enumerate() {
+            let identity = published.event.identity;
+            if published.term.is_some_and(|term| self.is_entry_lost(identity, term)) {
+                lost.push((at, identity));
             } else {
-                kept.push((event.clone(), *revision));
+                kept.push(self.with_present_topic(published));
             }
         }
 
         // Callers match decisions to events by position.
-        let mut published = self.publish_of_runs(order, &kept, context);
+        let mut changes = self.alerting.publish(order, &kept, context);
         for (at, identity) in lost {
             let decision = Decision { identity, reason: Disposition::Replay, topics: Vec::new() };
-            published.decisions.insert(at, decision);
+            changes.decisions.insert(at, decision);
         }
-        published
+
+        for (decision, published) in changes.decisions.iter().zip(events) {
+            self.alerting.count_superseded(decision, published.superseded);
+        }
+        changes
     }
 
-    /// Each event has the revision of the run that made it. A later start may have renamed or removed its anonymous topic.
-    fn publish_of_runs(
-        &mut self,
-        order: Order,
-        events: &[(Arc<Event>, u64)],
-        context: ApplyContext,
-    ) -> QueueChanges {
-        let with_present_name = |(event, revision): &(Arc<Event>, u64)| {
-            let mut event = event.clone();
-            if self.run(&event.task).is_none_or(|run| run.revision != *revision)
-                && let Some(name) = event.topics.first()
-                && let present = self.alerting.scripts.renames.present_name(name, *revision)
-                && present != *name
-            {
-                Arc::make_mut(&mut event)
-                    .topics
-                    .splice(..1, (!present.starts_with(DELETED)).then_some(present));
-            }
-            event
-        };
-        let events: Vec<_> = events.iter().map(with_present_name).collect();
-        self.alerting.publish(order, &events, context)
+    /// A later start of the event's task may have renamed or removed its anonymous topic.
+    fn with_present_topic(&self, PublishedEvent { event, revision, .. }: &PublishedEvent) -> Arc<Event> {
+        let mut event = event.clone();
+        if let Some(revision) = *revision
+            && self.run(&event.task).is_none_or(|run| run.revision != revision)
+            && let Some(name) = event.topics.first()
+            && let present = self.alerting.scripts.renames.present_name(name, revision)
+            && present != *name
+        {
+            Arc::make_mut(&mut event).topics.splice(..1, (!present.starts_with(DELETED)).then_some(present));
+        }
+        event
     }
 
     /// The rejoins that need a deadline, and those of unavailable members, each with the time at which

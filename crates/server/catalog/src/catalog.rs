@@ -58,8 +58,12 @@ impl Catalog {
             return self.add_replacement_part(*after == previous, *is_first, bytes, *version);
         }
 
+        let encoding = self.encoding();
         let outcome = self.execute(command);
         self.alerting.follow_facts();
+        if self.encoding() != encoding {
+            self.mark_all();
+        }
         outcome
     }
 

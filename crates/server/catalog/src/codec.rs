@@ -1,16 +1,14 @@
-//! Records as bytes: a byte that names the format, then postcard.
+//! Commands and records as bytes: the encoding of the crate [`stored`], compressed if that is shorter.
 
 use crate::Error;
 use lz4_flex::block;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
 
-/// Plain postcard.
-const FORMAT: u8 = 1;
+pub use stored::encode;
 
-/// The length of a plain record in four bytes, then that record as an LZ4 block.
-const COMPRESSED: u8 = 2;
+/// Precedes the length of a plain record in four bytes, and that record as an LZ4 block.
+pub(crate) const COMPRESSED: u8 = 2;
 
 /// Part of the format. The default details of an event are most of its bytes; they consist of these strings,
 /// and of values that the record has anyway.
@@ -21,14 +19,6 @@ pub(crate) static DICTIONARY: &str = "{&#34;Name&#34;:&#34;&#34;,&#34;TaskName&#
 
 /// Shorter records gain too little.
 const COMPRESSED_BYTES_MIN: usize = 512;
-
-pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(128);
-    bytes.push(FORMAT);
-    // Writing into a growing buffer fails only for types that the format cannot hold, and no record
-    // has one: an error is a bug, and must not become an empty record.
-    postcard::serialize_with_flavor(value, bytes).expect("every record can be encoded")
-}
 
 /// Makes the result of [`encode`] shorter, if possible.
 pub fn compress(plain: Vec<u8>) -> Vec<u8> {
@@ -47,14 +37,5 @@ pub fn decompress<'a>(what: &'static str, bytes: &'a [u8]) -> Result<Cow<'a, [u8
 }
 
 pub fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
-    decode_plain(what, &decompress(what, bytes)?)
-}
-
-fn decode_plain<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
-    let (&format, rest) = bytes.split_first().ok_or_else(|| Error::damaged(what, "it is empty"))?;
-    if format != FORMAT {
-        return Err(Error::Version { what, found: format, known: COMPRESSED });
-    }
-    let (value, rest) = postcard::take_from_bytes(rest).map_err(|error| Error::damaged(what, error))?;
-    if rest.is_empty() { Ok(value) } else { Err(Error::damaged(what, "bytes are left over")) }
+    stored::decode(&decompress(what, bytes)?).map_err(|error| Error::damaged(what, error))
 }

@@ -1,10 +1,8 @@
-//! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end, and
-//! the variants named `Unused` keep the numbers of those after them.
+//! The commands that change the catalog.
 
-use crate::version::SUPPORTED;
 use crate::{
-    Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus,
-    OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch, codec,
+    FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus,
+    OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch,
 };
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::record::SelectedAlert;
@@ -41,9 +39,10 @@ pub enum Command {
         error: String,
     },
     /// Publishes events: updates their topics and fills the outbox.
-    PublishEvents {
+    Publish {
+        order: Order,
         /// The events of one shard must be in the order of their identities.
-        events: Vec<Arc<Event>>,
+        events: Vec<PublishedEvent>,
         now: Time,
         /// The limits for one handler. They travel with the command because members may be configured differently.
         limits: OutboxLimits,
@@ -168,7 +167,6 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    Unused24,
     /// Deletes a task that has just stopped. Its topics stay for the events that are on their way to
     /// them, until [`Command::EndTask`].
     RetireTask {
@@ -290,7 +288,6 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    Unused48,
     /// The points of a rejoining member are processed. Receivers that got another level from it are corrected.
     EndRejoin {
         member: MemberId,
@@ -354,7 +351,6 @@ pub enum Command {
         /// Sessions that began earlier have expired.
         oldest: Time,
     },
-    Unused61,
     /// Raises the cluster version. Refused if a member does not support it; a lower version changes nothing.
     RaiseVersion {
         version: u32,
@@ -374,29 +370,15 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    Unused65,
     /// Reports deliveries that were no longer pending when they succeeded, because another member had made them too or they
     /// were withdrawn. They may have reached their receivers after later ones.
     DeliveredLate {
         /// Topic, handler and event.
         deliveries: Vec<(Name, Arc<HandlerSpec>, Arc<Event>)>,
     },
-    /// Replaces [`Command::PublishEvents`]. Each event has the revision of the run that made it, because a later start of
-    /// its task may have renamed its anonymous topic.
-    PublishEventsOfRuns {
-        events: Vec<(Arc<Event>, u64)>,
-        now: Time,
-        limits: OutboxLimits,
-    },
     /// Replaces the list of members that make no progress. They keep their replicas, but own no duties.
     SetStalled {
         members: BTreeSet<MemberId>,
-    },
-    /// Like [`Command::PublishEventsOfRuns`], for events that overtake earlier ones of other tasks in their shard.
-    PublishEventsAhead {
-        events: Vec<(Arc<Event>, u64)>,
-        now: Time,
-        limits: OutboxLimits,
     },
     /// Replaces or deletes the routing tree.
     SetRoutes {
@@ -404,7 +386,6 @@ pub enum Command {
         json: Option<String>,
         now: Time,
     },
-    Unused71,
     /// Merges rows into a table, which is created if necessary. Null deletes a row or a value.
     ChangeTable {
         name: Name,
@@ -417,12 +398,6 @@ pub enum Command {
     DeleteTable {
         name: Name,
     },
-    /// [`Command::PutSilence`] for a silence that repeats in a time zone.
-    PutZonedSilence {
-        silence: SilenceSpec,
-        zone: Arc<alert_types::silence::Zone>,
-        now: Time,
-    },
     /// Enters the results of a member's plans in the notification log.
     RecordPlans {
         member: MemberId,
@@ -430,7 +405,6 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    Unused76,
     /// Resolves alerts whose sources are gone.
     EndOrphans {
         orphans: Vec<Orphan>,
@@ -455,16 +429,6 @@ pub enum Command {
     /// Postpones the expiry of received alerts, by ID.
     RenewReceived {
         deadlines: Vec<(Name, Time)>,
-    },
-    /// Like [`Command::PublishEventsOfRuns`] and [`Command::PublishEventsAhead`], where events stand for earlier ones that
-    /// only refreshed the same alert.
-    PublishCountedEvents {
-        order: Order,
-        events: Vec<(Arc<Event>, u64)>,
-        /// For each event, the number of those that it has superseded.
-        superseded: Vec<u32>,
-        now: Time,
-        limits: OutboxLimits,
     },
     /// Only the first one counts. It is declined if the cluster [may notify](crate::Catalog::may_notify).
     BeginTrial {
@@ -496,16 +460,6 @@ pub enum Command {
         last_index: u64,
         /// The clock of the log's last entry.
         clock: Time,
-    },
-    /// Like [`Command::PublishCountedEvents`], but ignores the events of entries that a later leader of their shard lacks.
-    PublishEventsOfTerms {
-        order: Order,
-        events: Vec<(Arc<Event>, u64)>,
-        /// For each event, the term of the leader that made it.
-        terms: Vec<u64>,
-        superseded: Vec<u32>,
-        now: Time,
-        limits: OutboxLimits,
     },
     /// Like [`Command::Unacknowledge`], but leaves the alerts of other tasks with these IDs.
     UnacknowledgeSelected {
@@ -540,18 +494,34 @@ pub enum Command {
     },
 }
 
+/// An event in a [`Command::Publish`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PublishedEvent {
+    pub event: Arc<Event>,
+    /// The revision of the run that made the event. A later start of its task may have renamed its anonymous topic.
+    pub revision: Option<u64>,
+    /// The term of the shard's leader that made the event. The event is ignored if a later leader lacks its entry.
+    pub term: Option<u64>,
+    /// The number of earlier events that only refreshed the same alert, and that this one stands for.
+    pub superseded: u32,
+}
+
+impl From<Arc<Event>> for PublishedEvent {
+    fn from(event: Arc<Event>) -> PublishedEvent {
+        PublishedEvent { event, revision: None, term: None, superseded: 0 }
+    }
+}
+
 impl Command {
+    /// Publishes events that no run of a task has made.
+    pub fn publish(events: Vec<Arc<Event>>, now: Time, limits: OutboxLimits) -> Command {
+        let events = events.into_iter().map(PublishedEvent::from).collect();
+        Command::Publish { order: Order::Shard, events, now, limits }
+    }
+
     /// True if it carries events of the shards.
     pub fn publishes_events(&self) -> bool {
-        use Command::*;
-        matches!(
-            self,
-            PublishEvents { .. }
-                | PublishEventsOfRuns { .. }
-                | PublishEventsAhead { .. }
-                | PublishCountedEvents { .. }
-                | PublishEventsOfTerms { .. }
-        )
+        matches!(self, Command::Publish { .. })
     }
 
     /// True if it records the results of notifications.
@@ -598,21 +568,5 @@ impl Command {
                     | RelistAlerts { .. }
                     | RecordPlans { .. }
             )
-    }
-
-    pub fn encode(&self) -> Vec<u8> {
-        codec::encode(self)
-    }
-
-    /// Fails for a command that this build must not apply.
-    pub fn decode(bytes: &[u8]) -> Result<Command, Error> {
-        match codec::decode("a command", bytes)? {
-            Command::RaiseVersion { version } | Command::ReplaceCatalog { version: Some(version), .. }
-                if version > SUPPORTED =>
-            {
-                Err(Error::ClusterVersion(version))
-            }
-            command => Ok(command),
-        }
     }
 }

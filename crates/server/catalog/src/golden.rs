@@ -2,8 +2,9 @@
 
 use crate::key::Key;
 use crate::load::Meta;
+use crate::records::{StoredChange, StoredNotes, StoredRouting, StoredSilence};
 use crate::users::sessions::EndedSessions;
-use crate::{Catalog, Command, codec};
+use crate::{Catalog, Command, Encoding, codec, version_5};
 use alert_types::DropReason;
 use alerting::outbox::StoredDelivery;
 use model::{Event, Identity, Inhibitor, Time};
@@ -25,12 +26,14 @@ fn formats_are_unchanged() {
         samples.hint("RaiseVersion.version", Hint::Number(2));
         samples.hint("ReplaceCatalog.version", Hint::Number(6));
         samples.hint("StoredDelivery.event", Hint::Number(EVENT));
-        samples.generated("command", Command::encode, Command::decode);
+        samples.versioned("command", Command::encode, Command::decode);
 
         // The sample refers to all of the dictionary. Another version of the library may compress
         // differently.
         let text = codec::DICTIONARY.repeat(2);
-        let is_read = |bytes: &[u8]| codec::decode::<String>("a text", bytes).is_ok_and(|read| read == text);
+        let is_read = |bytes: &[u8]| {
+            codec::decompress("a text", bytes).is_ok_and(|plain| plain.ends_with(text.as_bytes()))
+        };
         samples.bytes("compression dictionary", codec::DICTIONARY.as_bytes());
         samples.readable("compressed record", &codec::compress(codec::encode(&text)), is_read);
         samples.generated("key", Key::encode, Key::decode);
@@ -39,7 +42,7 @@ fn formats_are_unchanged() {
             value_type(&key)(samples, &key);
         }
 
-        samples.require_types("catalog", &[]);
+        samples.require_types("catalog", &["catalog::version_5::SpecialCommand"]);
         // Only sent between members; the crate `member` has their samples.
         let sent = [
             "alert_types::delivery::Delivery",
@@ -72,8 +75,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Recording(_) => value::<crate::Recording>,
         Key::Replay(_) => value::<crate::Replay>,
         Key::LoadDir => value::<crate::LoadDir>,
-        Key::Silence(_) => value::<alert_types::SilenceSpec>,
-        Key::ZonedSilence(_) => value::<(alert_types::SilenceSpec, alert_types::silence::Zone)>,
+        Key::Silence(_) | Key::ZonedSilence(_) | Key::LabelSilence(_) => value::<StoredSilence>,
         Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
         Key::User(_) => value::<crate::User>,
         Key::SubscriptionKey => value::<Vec<u8>>,
@@ -83,10 +85,9 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::EndedSessions => value::<EndedSessions>,
         Key::Version => version,
         Key::Clock => value::<Time>,
-        Key::Tree => value::<(Option<(String, bool)>, alert_types::notification::Urgency)>,
+        Key::Tree => value::<StoredRouting>,
         Key::TopicDefinition(_) => value::<alerting::TopicDefinition>,
         Key::Alerts(..) => value::<Vec<alerting::Alert>>,
-        Key::LabelSilence(_) => value::<(alert_types::SilenceSpec, Option<alert_types::silence::Zone>)>,
         Key::Fading => value::<Vec<(Inhibitor, Time)>>,
         Key::Receiver(_) => value::<alerting::log::Receiver>,
         Key::LogEntry(..) => value::<alerting::log::LogEntry>,
@@ -99,8 +100,8 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Trial => value::<alerting::Trial>,
         Key::Capacity => value::<alerting::capacity::Capacity>,
         Key::Locality => value::<bool>,
-        Key::History(_) => value::<crate::load::history::Block>,
-        Key::Notes(_) => value::<crate::load::history::NotesBlock>,
+        Key::History(_) => value::<Vec<StoredChange>>,
+        Key::Notes(_) => value::<Vec<StoredNotes>>,
         Key::RuleTally(_) => value::<alert_types::tally::Tally>,
         Key::AlertTally(..) => value::<alert_types::tally::AlertTally>,
         Key::Stalled => value::<BTreeSet<u64>>,
@@ -111,7 +112,9 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
 
 fn version(samples: &mut Samples, key: &Key) {
     let decode = |bytes: &[u8]| Catalog::load([(key.encode(), bytes)]).map(|catalog| catalog.version());
-    samples.example("value of Version", &2, codec::encode::<u32>, decode);
+    let encode = |version: &u32| version_5::write_record(key, &codec::encode(version)).unwrap().1;
+    samples.example("value of Version", &2, encode, decode);
+    samples.example("value of Version in version 6", &6, codec::encode::<u32>, decode);
 }
 
 /// The samples must also load into a catalog, which ties the type to the key.
@@ -119,8 +122,26 @@ fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, key: &Key) {
     let name = format!("{key:?}");
     let format = format!("value of {}", name.split('(').next().unwrap());
     let event = (Key::OutboxEvent(EVENT.into()).encode(), codec::encode(&golden::values::<Event>()[0]));
-    samples.generated(&format, codec::encode::<T>, |bytes| {
+    let current_key = match key {
+        Key::ZonedSilence(id) | Key::LabelSilence(id) => Key::Silence(id.clone()),
+        key => key.clone(),
+    };
+
+    let encode = |value: &T, encoding| {
+        let current = codec::encode(value);
+        match version_5::write_record(&current_key, &current) {
+            Some((stored_key, released)) if encoding == Encoding::Version5 && stored_key == key.encode() => {
+                released
+            }
+            _ => current,
+        }
+    };
+    samples.versioned(&format, encode, |bytes| {
+        let (key, current) = match Encoding::of(bytes) {
+            Encoding::Version5 => (key, version_5::read_record(key.clone(), bytes)?.1),
+            Encoding::Current => (&current_key, bytes.to_vec()),
+        };
         Catalog::load([event.clone(), (key.encode(), bytes.to_vec())])?;
-        codec::decode::<T>("a sample", bytes)
+        codec::decode::<T>("a sample", &current)
     });
 }

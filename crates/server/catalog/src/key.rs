@@ -60,7 +60,7 @@ pub enum Key {
     /// The last events of the tasks in a shard that have overtaken those of others.
     Ahead(u32),
     Table(Name),
-    /// A silence that repeats in a time zone. It has no [`Key::Silence`].
+    /// Where [version 5](crate::version_5) stores a silence that repeats in a time zone.
     ZonedSilence(Name),
     /// The time of the last command about alerts.
     Clock,
@@ -69,7 +69,7 @@ pub enum Key {
     TopicCount(Name),
     /// The alerts of all sources: topic, alert ID.
     Alerts(Name, Name),
-    /// A silence that also matches derived labels.
+    /// Where version 5 stores a silence that also matches derived labels.
     LabelSilence(Name),
     /// The inhibitors that have just ended.
     Fading,

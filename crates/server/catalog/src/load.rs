@@ -1,11 +1,11 @@
 //! The catalog in a store: changed keys, loading, and the digest that two members compare.
 
 mod alerts;
-pub(crate) mod history;
+mod history;
 
 use crate::key::Key;
 use crate::version::SUPPORTED;
-use crate::{Catalog, Change, Error, Status, Task, codec};
+use crate::{Catalog, Change, Encoding, Error, Status, Task, codec, version_5};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,7 +27,14 @@ where
 impl Catalog {
     /// Returns what changed since the last call, for the store to write in one batch.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        self.take_changed().into_iter().map(|key| (key.encode(), self.value(&key))).collect()
+        let mut changes = Vec::new();
+        for key in self.take_changed() {
+            let record = self.record(&key);
+            let is_unused = |other: &Vec<u8>| record.as_ref().is_none_or(|(used, _)| used != other);
+            changes.extend(version_5::all_keys(&key).into_iter().filter(is_unused).map(|key| (key, None)));
+            changes.extend(record.map(|(key, value)| (key, Some(value))));
+        }
+        changes
     }
 
     /// For a catalog that is not stored: otherwise its changes would pile up.
@@ -72,8 +79,7 @@ impl Catalog {
 
     /// All that is stored, sorted by key.
     pub fn entries(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
-        let pairs = self.keys().into_iter().filter_map(|key| Some((key.encode(), self.value(&key)?)));
-        let mut entries: Vec<_> = pairs.collect();
+        let mut entries: Vec<_> = self.keys().iter().filter_map(|key| self.record(key)).collect();
         entries.sort();
         entries
     }
@@ -118,6 +124,13 @@ impl Catalog {
             }
         }
         hash.digest()
+    }
+
+    /// The bytes of a key and of its value, in the catalog's encoding.
+    fn record(&self, key: &Key) -> Option<(Vec<u8>, Vec<u8>)> {
+        let value = self.value(key)?;
+        let released = if self.has_version_6() { None } else { version_5::write_record(key, &value) };
+        Some(released.unwrap_or_else(|| (key.encode(), value)))
     }
 
     fn value(&self, key: &Key) -> Option<Vec<u8>> {
@@ -215,6 +228,17 @@ impl Catalog {
     }
 
     fn load_one(&mut self, key: Key, value: &[u8]) -> Result<(), Error> {
+        let plain = codec::decompress("a record", value)?;
+        match Encoding::of(&plain) {
+            Encoding::Version5 => {
+                let (key, value) = version_5::read_record(key, &plain)?;
+                self.load_value(key, &value)
+            }
+            Encoding::Current => self.load_value(key, &plain),
+        }
+    }
+
+    fn load_value(&mut self, key: Key, value: &[u8]) -> Result<(), Error> {
         match key {
             Key::Meta => {
                 let meta: Meta = codec::decode("the counters", value)?;

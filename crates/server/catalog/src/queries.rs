@@ -10,6 +10,7 @@ use crate::{
 use model::{Name, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use stored::Encoding;
 
 impl Catalog {
     /// The tasks in order of their ids.
@@ -28,6 +29,11 @@ impl Catalog {
     /// Whether the commands, calls and log entries that cluster version 6 adds may be used.
     pub fn has_version_6(&self) -> bool {
         self.version() >= 6
+    }
+
+    /// The encoding that all members can read.
+    pub fn encoding(&self) -> Encoding {
+        if self.has_version_6() { Encoding::Current } else { Encoding::Version5 }
     }
 
     /// Whether the catalog has applied no version yet: its cluster has not formed, or this member has not received the log.

@@ -134,9 +134,14 @@ pub struct TaskPatch {
     pub dbrps: Option<Vec<Dbrp>>,
     pub script: Option<String>,
     pub vars: Option<BTreeMap<String, Var>>,
-    /// `Some(None)` removes the template.
-    pub template_id: Option<Option<Name>>,
+    pub template_id: Option<TemplateChange>,
     pub status: Option<Status>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TemplateChange {
+    Remove,
+    Set(Name),
 }
 
 impl Task {

@@ -3,7 +3,7 @@
 pub(crate) mod runs;
 pub(crate) mod templates;
 
-use crate::{Outcome, Rejection, Run, Status, Task, TaskPatch, Template};
+use crate::{Outcome, Rejection, Run, Status, Task, TaskPatch, Template, TemplateChange};
 use alert_types::Table;
 use alert_types::check_task_id;
 use alerting::TaskChange;
@@ -62,8 +62,12 @@ impl Definitions {
         set(&mut task.dbrps, &patch.dbrps);
         set(&mut task.script, &patch.script);
         set(&mut task.vars, &patch.vars);
-        set(&mut task.template_id, &patch.template_id);
         set(&mut task.status, &patch.status);
+        match &patch.template_id {
+            Some(TemplateChange::Set(id)) => task.template_id = Some(id.clone()),
+            Some(TemplateChange::Remove) => task.template_id = None,
+            None => {}
+        }
         self.check_template(&task)?;
         task.modified = later(now, before.modified);
 

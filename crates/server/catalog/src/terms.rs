@@ -79,11 +79,12 @@ mod tests {
         let event = crate::received::event(state, Level::Ok, TagSet::empty(), Vec::new());
         let identity = Identity { shard: 0, index, sequence: 0 };
 
-        let command = Command::PublishEventsOfTerms {
+        let command = Command::Publish {
             order: Order::Shard,
-            events: vec![(Arc::new(Event { identity, ..event }), 0)],
-            terms: vec![term],
-            superseded: vec![0],
+            events: vec![crate::PublishedEvent {
+                term: Some(term),
+                ..Arc::new(Event { identity, ..event }).into()
+            }],
             now: 0,
             limits: OutboxLimits::default(),
         };

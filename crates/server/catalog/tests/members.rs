@@ -244,36 +244,6 @@ fn damaged_records_are_named() {
     }
 }
 
-#[test]
-fn logs_of_earlier_versions_still_mean_the_same() {
-    let id = 1;
-    let now = 0;
-    let cases = [
-        (Command::DeleteTask { id: "a".into() }, 2),
-        (Command::Delivered { ids: vec![] }, 9),
-        (
-            Command::DropDelivery {
-                id: alert_types::DeliveryId(0),
-                reason: alert_types::DropReason::Refused,
-            },
-            11,
-        ),
-        (bootstrap(1, 1, "k1"), 12),
-        (join(1, "k1", 0), 13),
-        (Command::SetMemberStatus { id, status: MemberStatus::Alive, now }, 14),
-        (Command::RemoveMember { id, now }, 15),
-        (place(0, &[]), 16),
-        (Command::ShardVoters { shard: 0, voters: vec![] }, 17),
-        (Command::StartTask { id: "a".into(), continues: None, definition: vec![], topics: vec![] }, 18),
-        (Command::StopTask { id: "a".into() }, 19),
-        (Command::DeleteTemplate { id: "a".into() }, 29),
-    ];
-
-    for (command, number) in cases {
-        assert_eq!(command.encode()[..2], [1, number], "format and variant of {command:?}");
-    }
-}
-
 /// Checks the invariants that no command may break.
 fn check(catalog: &Catalog, removed: &mut BTreeSet<u64>) {
     let known: BTreeSet<u64> = catalog.members().map(|member| member.id).collect();

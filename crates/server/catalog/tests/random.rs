@@ -5,8 +5,8 @@ use crate::common::cluster::TASKS;
 use crate::common::{Member, event, handler, task, template};
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use catalog::{
-    Catalog, Command, Definition, LoadedFile, OutboxLimits, Outcome, Permission, Status, TaskPatch,
-    TemplateUpdate, User, UserPatch, Var, VarKind,
+    Catalog, Command, Definition, Encoding, LoadedFile, OutboxLimits, Outcome, Permission, Status, TaskPatch,
+    TemplateChange, TemplateUpdate, User, UserPatch, Var, VarKind,
 };
 use model::{Inhibitor, Level, Name, Purpose};
 use proptest::prelude::*;
@@ -150,7 +150,8 @@ fn patch() -> impl Strategy<Value = TaskPatch> {
         description: "d".into(),
     };
     let vars = prop::option::of(Just([("v".to_owned(), var)].into()));
-    let template = prop::option::of(prop::option::of(name(&TASKS)));
+    let template = prop_oneof![Just(TemplateChange::Remove), name(&TASKS).prop_map(TemplateChange::Set)];
+    let template = prop::option::of(template);
     let fields = (prop::option::of(name(&TASKS)), prop::option::of(status()), vars, template);
 
     fields.prop_map(|(id, status, vars, template_id)| TaskPatch {
@@ -180,9 +181,10 @@ fn command() -> impl Strategy<Value = Command> {
         1 => name(&TASKS).prop_map(|id| Command::RetireTask { id }),
         1 => (name(&TASKS), prop::collection::vec(name(&TOPICS), 0..3))
             .prop_map(|(id, topics)| Command::EndTask { id, topics }),
+        1 => Just(Command::RaiseVersion { version: 6 }),
         1 => name(&TASKS).prop_map(|id| Command::SetTaskError { id, error: "no".into() }),
         6 => (prop::collection::vec(an_event(), 0..4), 0..90i64, limits())
-            .prop_map(|(events, now, limits)| Command::PublishEvents { events, now, limits }),
+            .prop_map(|(events, now, limits)| Command::publish(events, now, limits)),
         3 => (name(&TOPICS), prop::sample::subsequence(&HANDLERS, 0..3)).prop_map(|(topic, ids)| {
             Command::SetTopicHandlers { topic, handlers: ids.into_iter().map(handler).collect() }
         }),
@@ -280,8 +282,9 @@ proptest! {
         prop_assert_eq!(member.catalog.digest(), digest);
         // ...and shards that replay theirs.
         for command in &commands {
-            if let Command::PublishEvents { events, limits, .. } = command {
-                let published = member.publish(events.clone(), *limits);
+            if let Command::Publish { events, limits, .. } = command {
+                let events = events.iter().map(|published| published.event.clone()).collect();
+                let published = member.publish(events, *limits);
                 prop_assert!(published.deliveries.is_empty());
             }
         }
@@ -315,8 +318,8 @@ prop_assert!(Catalog::load(damaged).is_err());
     }
 
     #[test]
-    fn damaged_bytes_are_errors(commands in prop::collection::vec(command(), 1..10), at in any::<prop::sample::Index>(), byte: u8) {
-        let mut bytes = commands[0].encode();
+    fn damaged_bytes_are_errors(commands in prop::collection::vec(command(), 1..10), at in any::<prop::sample::Index>(), byte: u8, is_current: bool) {
+        let mut bytes = commands[0].encode(if is_current { Encoding::Current } else { Encoding::Version5 });
         let at = at.index(bytes.len());
         bytes[at] = byte;
         let _ = Command::decode(&bytes);

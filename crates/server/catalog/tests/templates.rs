@@ -2,7 +2,8 @@
 
 use crate::common::{Member, handler, task, template};
 use catalog::{
-    Catalog, Command, Dbrp, Rejection, Status, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
+    Catalog, Command, Dbrp, Rejection, Status, TaskPatch, TaskStart, Template, TemplateChange, TemplateTask,
+    TemplateUpdate,
 };
 use model::{Name, Time};
 use proptest::prelude::*;
@@ -139,7 +140,7 @@ fn a_task_that_was_checked_with_an_earlier_script_is_refused() {
     member.apply(&update).expect("nothing has changed");
     let text = "template t or one of its tasks was changed concurrently: review it and try again";
 
-    let join = TaskPatch { template_id: Some(Some("t".into())), ..TaskPatch::default() };
+    let join = TaskPatch { template_id: Some(TemplateChange::Set("t".into())), ..TaskPatch::default() };
     for command in [instance("b", "t", Status::Enabled), patch("a", join.clone())] {
         assert_eq!(member.apply(&command).unwrap_err().to_string(), text);
     }
@@ -173,6 +174,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (id(), prop::option::of(id()), prop::option::of(prop::option::of(id())), prop::option::of(script()))
             .prop_map(|(id, new, template_id, script)| {
                 let script = script.map(str::to_owned);
+                let template_id = template_id.map(|id| id.map_or(TemplateChange::Remove, TemplateChange::Set));
                 patch(&id, TaskPatch { id: new, template_id, script, ..TaskPatch::default() })
             }),
     ];

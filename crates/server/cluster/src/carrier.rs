@@ -42,7 +42,7 @@ pub mod kind {
     pub const SETTLE: u32 = 19;
     /// A member asks to join the cluster, or is invited to.
     pub const JOIN: u32 = 20;
-    /// Requests a member's view of tasks, endpoints, shards and itself.
+    /// In cluster version 5, the envelope of the calls from [`TASK_STATS`] to [`SAVE_SHARDS`].
     pub const GATHER: u32 = 21;
     /// An order to the leader of a group, such as to hand leadership over.
     pub const ORDER: u32 = 22;
@@ -112,6 +112,36 @@ pub mod kind {
     pub const CONVERTED_INDEX: u32 = 54;
     /// Asks whether a member has points from an isolation that the cluster lacks.
     pub const POINTS_TO_BACKFILL: u32 = 55;
+    /// Asks for the statistics of tasks.
+    pub const TASK_STATS: u32 = 56;
+    /// Asks for the rows of an `httpOut` node.
+    pub const ENDPOINT: u32 = 57;
+    /// Asks for the size of those rows.
+    pub const ENDPOINT_BYTES: u32 = 58;
+    /// Asks for a member's view of the cluster.
+    pub const STATUS: u32 = 59;
+    /// Makes a member reread the sources of `sideload` nodes.
+    pub const RELOAD_SOURCES: u32 = 60;
+    /// Asks for a member's user-defined functions.
+    pub const FUNCTIONS: u32 = 61;
+    /// Asks which tasks of a shard have crashed a member.
+    pub const CRASHES: u32 = 62;
+    /// Makes a member open the UDP ports of subscriptions.
+    pub const OPEN_PORTS: u32 = 63;
+    /// Makes a member update its InfluxDB subscriptions.
+    pub const SUBSCRIBE: u32 = 64;
+    /// Asks whether a member accepts overrides of the configuration.
+    pub const TRY_OVERRIDES: u32 = 65;
+    /// Asks for the recent throughput of tasks.
+    pub const TRENDS: u32 = 66;
+    /// Asks for the latest results of a node.
+    pub const RECENT: u32 = 67;
+    /// Asks which measurements were written to a member.
+    pub const ARRIVALS: u32 = 68;
+    /// Searches a member's recent log lines.
+    pub const LOG: u32 = 69;
+    /// Makes a member checkpoint the shards that it leads.
+    pub const SAVE_SHARDS: u32 = 70;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

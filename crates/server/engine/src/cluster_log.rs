@@ -1,6 +1,7 @@
 //! The cluster-wide log: members fetch from each other the lines that a client follows.
 
 use crate::engine::Engine;
+use member::calls::{Call, kind};
 use serde::{Deserialize, Serialize};
 use status::State;
 use std::collections::BTreeMap;
@@ -21,8 +22,9 @@ pub trait MemberLog: Send + Sync {
     fn lines(&self, query: &LogQuery) -> Vec<String>;
 }
 
-member::gather_calls! {
-    LogQuery => Vec<String>, 13, 11;
+impl Call for LogQuery {
+    type Response = Vec<String>;
+    const KIND: u32 = kind::LOG;
 }
 
 impl Engine {

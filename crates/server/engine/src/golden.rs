@@ -12,7 +12,7 @@ use test_support::golden::{self, Samples};
 #[test]
 fn formats_are_unchanged() {
     golden::check("engine", |samples| {
-        samples.generated("LogQuery request", encode_request::<LogQuery>, decode_request::<LogQuery>);
+        call::<LogQuery>(samples, "LogQuery");
         call::<AnnounceWrites>(samples, "AnnounceWrites");
         call::<ClaimWrite>(samples, "ClaimWrite");
         call::<GetFlushTime>(samples, "GetFlushTime");
@@ -27,8 +27,8 @@ fn formats_are_unchanged() {
 }
 
 fn call<C: Call>(samples: &mut Samples, name: &str) {
-    samples.generated(&format!("{name} request"), encode_request::<C>, decode_request::<C>);
-    samples.generated(&format!("{name} response"), encode_response::<C>, decode_response::<C>);
+    samples.versioned(&format!("{name} request"), encode_request::<C>, decode_request::<C>);
+    samples.versioned(&format!("{name} response"), encode_response::<C>, decode_response::<C>);
 }
 
 fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, format: &str) {

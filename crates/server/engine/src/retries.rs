@@ -14,7 +14,7 @@ use crate::stalls::{Arrival, Stalls};
 use catalog::MemberId;
 use futures::FutureExt;
 use ledger::{Holder, Ledger, Original};
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::error::WriteError;
 use member::host::Host;
 use member::membership::{CALL_TIMEOUT, Membership};
@@ -46,7 +46,7 @@ pub(crate) struct AnnounceWrites {
 
 impl Call for AnnounceWrites {
     type Response = ();
-    const ENVELOPE: Envelope = Envelope::Own(kind::ANNOUNCE_WRITES);
+    const KIND: u32 = kind::ANNOUNCE_WRITES;
 }
 
 /// Asks for the original of the write with this digest.
@@ -55,7 +55,7 @@ pub(crate) struct ClaimWrite(u64);
 
 impl Call for ClaimWrite {
     type Response = Original;
-    const ENVELOPE: Envelope = Envelope::Own(kind::CLAIM_WRITE);
+    const KIND: u32 = kind::CLAIM_WRITE;
 }
 
 pub(crate) struct Retries {

@@ -16,11 +16,7 @@ impl Engine {
     pub async fn put_silence(&self, silence: SilenceSpec, user: Option<&User>) -> Result<(), TaskError> {
         // The command also deletes the silences that expired long before this time.
         let now = self.options().clock.wall.read().earliest;
-        let command = match silence.zone.clone() {
-            None => Command::PutSilence { silence, now },
-            Some(zone) => Command::PutZonedSilence { silence, zone, now },
-        };
-        self.propose_on_call(command, user).await
+        self.propose_on_call(Command::PutSilence { silence, now }, user).await
     }
 
     /// Ends a silence, or removes one that has expired. A missing one is no error.

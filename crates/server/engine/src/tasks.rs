@@ -97,7 +97,7 @@ impl Engine {
     /// Commits a catalog change and waits until it is applied locally.
     pub async fn propose(&self, command: Command) -> Result<AppliedCommand, TaskError> {
         // A standalone server applies the same limit as a cluster.
-        let bytes = command.encode().len();
+        let bytes = command.encode(self.catalog().encoding()).len();
         let limit = PROPOSAL_BYTES_MAX;
         if bytes > limit {
             return Err(TaskError::TooLarge { bytes, limit });
@@ -238,7 +238,8 @@ impl Engine {
             PreviousRun::Same => Some(Vec::new()),
             PreviousRun::Defined(before) => Some(reload::successors(before, &built)),
         };
-        Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
+        let definition = definition.encode(self.catalog().encoding());
+        Ok((built, TaskStart { continues, definition, topics }))
     }
 
     /// Stops a task in every shard. Points written earlier are still processed, and its topics close after the last event:
@@ -254,7 +255,7 @@ impl Engine {
             // The task's inhibitions fade from the catalog's clock, which only commands with a time advance.
             let now = shard::clock::wall();
             let limits = self.host.replicated.outbox_limits();
-            self.propose(Command::PublishEvents { events: Vec::new(), now, limits }).await?;
+            self.propose(Command::publish(Vec::new(), now, limits)).await?;
         }
 
         let index = self.enforce(Command::StopTask { id: id.into() }).await?;

@@ -4,7 +4,7 @@
 //! accounts for its memory.
 
 use crate::group_commit::{GroupCommit, Submission};
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::error::WriteError;
 use member::host::Host;
 use member::membership::Membership;
@@ -32,7 +32,7 @@ pub(crate) struct GetFlushTime;
 
 impl Call for GetFlushTime {
     type Response = Duration;
-    const ENVELOPE: Envelope = Envelope::Own(kind::FLUSH_TIME);
+    const KIND: u32 = kind::FLUSH_TIME;
 }
 
 pub(crate) struct Unflushed {

@@ -126,7 +126,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
             Arc::new(Event { identity, topics: Vec::new(), ..(*known).clone() })
         };
         let events = (0..4).map(of_lost).collect();
-        vec![Command::PublishEvents { events, now: 0, limits: OutboxLimits::default() }]
+        vec![Command::publish(events, 0, OutboxLimits::default())]
     });
 
     sink.set_status(200);

@@ -8,7 +8,6 @@ mod cluster_log;
 mod data_dir;
 mod deadman;
 mod events;
-mod gather_calls;
 mod group_commit;
 mod influxdb;
 mod orphans;

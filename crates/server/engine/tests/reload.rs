@@ -115,7 +115,7 @@ async fn a_run_keeps_its_placement_until_its_state_is_reset() {
     change_catalog(dir.path(), |catalog| {
         let stored =
             Definition::decode(&catalog.run("t").expect("it runs").definition).expect("a definition");
-        let definition = Definition { placement: None, ..stored }.encode();
+        let definition = Definition { placement: None, ..stored }.encode(catalog::Encoding::Current);
         vec![Command::StartTask { id: "t".into(), continues: None, definition, topics: Vec::new() }]
     });
 

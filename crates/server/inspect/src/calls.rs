@@ -2,8 +2,7 @@
 
 use crate::samples::{Measurement, Place};
 use crate::trends::Trend;
-use member::calls::{Call, Envelope, kind};
-use member::gather_calls;
+use member::calls::{Call, kind};
 use pipeline::endpoint::EndpointRow;
 use serde::{Deserialize, Serialize};
 use status::Problem;
@@ -26,11 +25,20 @@ pub struct GetCardinality;
 
 impl Call for GetCardinality {
     type Response = (Vec<Problem>, model::Time);
-    const ENVELOPE: Envelope = Envelope::Own(kind::CARDINALITY);
+    const KIND: u32 = kind::CARDINALITY;
 }
 
-gather_calls! {
-    GetTrends => BTreeMap<String, Trend>, 10, 9;
-    GetRecent => Vec<EndpointRow>, 11, 2;
-    GetArrivals => Vec<(Place, Measurement)>, 12, 10;
+impl Call for GetTrends {
+    type Response = BTreeMap<String, Trend>;
+    const KIND: u32 = kind::TRENDS;
+}
+
+impl Call for GetRecent {
+    type Response = Vec<EndpointRow>;
+    const KIND: u32 = kind::RECENT;
+}
+
+impl Call for GetArrivals {
+    type Response = Vec<(Place, Measurement)>;
+    const KIND: u32 = kind::ARRIVALS;
 }

@@ -1,7 +1,7 @@
 //! The chart of an alert: its trace from the member that leads its shard, and its level changes from the catalog.
 
 use chart::{Chart, LevelMark, Line, Threshold};
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use pipeline::traces::AlertTrace;
@@ -15,7 +15,7 @@ pub struct GetTrace(pub String, pub String);
 
 impl Call for GetTrace {
     type Response = Option<AlertTrace>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::TRACE);
+    const KIND: u32 = kind::TRACE;
 }
 
 /// How long a chart waits for a busy worker.

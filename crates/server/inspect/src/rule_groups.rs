@@ -2,7 +2,7 @@
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::{CALL_TIMEOUT, Membership};
 use model::Name;
@@ -29,7 +29,7 @@ impl GetRuleGroups {
 
 impl Call for GetRuleGroups {
     type Response = BTreeMap<Name, GroupStatus>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::RULE_GROUPS);
+    const KIND: u32 = kind::RULE_GROUPS;
 }
 
 /// How long a request for rule groups waits for a busy worker.

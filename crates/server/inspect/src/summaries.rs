@@ -6,7 +6,7 @@ pub use watchers::watchers;
 
 use alert_types::labels::Matcher;
 use futures::future::join;
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use model::units::{HOUR, MINUTE};
@@ -48,7 +48,7 @@ pub enum Purpose {
 
 impl Call for GetSummary {
     type Response = TaskSummary;
-    const ENVELOPE: Envelope = Envelope::Own(kind::SUMMARY);
+    const KIND: u32 = kind::SUMMARY;
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Finds the rows of a table that select none of the series which its readers get.
 
 use futures::future::join;
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use pipeline::nodes::sideload::SideloadDefinition;
@@ -35,7 +35,7 @@ pub struct RowUse {
 
 impl Call for GetRowUse {
     type Response = RowUse;
-    const ENVELOPE: Envelope = Envelope::Own(kind::ROW_USE);
+    const KIND: u32 = kind::ROW_USE;
 }
 
 impl RowUse {

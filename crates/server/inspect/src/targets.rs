@@ -1,6 +1,6 @@
 //! The latest result of each target that this member scrapes, and the failed scrapes that Prometheus has reported to it.
 
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use model::Time;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,7 @@ pub struct GetTargets;
 
 impl Call for GetTargets {
     type Response = Vec<Scrape>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::TARGETS);
+    const KIND: u32 = kind::TARGETS;
 }
 
 /// Which of these times a sample of `up` with the value 0 had.
@@ -38,7 +38,7 @@ pub struct GetFailedScrapes(pub Vec<Time>);
 
 impl Call for GetFailedScrapes {
     type Response = Vec<Time>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::FAILED_SCRAPES);
+    const KIND: u32 = kind::FAILED_SCRAPES;
 }
 
 #[derive(Default)]

@@ -2,7 +2,7 @@
 
 use alerting::Trial;
 use handler::trial::{SideEffectKind, WithheldEffects};
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ pub struct GetWithheld;
 
 impl Call for GetWithheld {
     type Response = (BTreeMap<SideEffectKind, WithheldEffects>, bool);
-    const ENVELOPE: Envelope = Envelope::Own(kind::WITHHELD);
+    const KIND: u32 = kind::WITHHELD;
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {

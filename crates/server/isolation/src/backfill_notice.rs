@@ -1,7 +1,7 @@
 //! Notifies the leaders of all shards of a backfill. Deadmen do not count its old points, so they must not judge its time
 //! unless a majority has kept running meanwhile.
 
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ pub struct Backfilling(pub i64);
 
 impl Call for Backfilling {
     type Response = ();
-    const ENVELOPE: Envelope = Envelope::Own(kind::BACKFILLING);
+    const KIND: u32 = kind::BACKFILLING;
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {

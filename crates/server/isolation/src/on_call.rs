@@ -76,7 +76,7 @@ impl<E: Engine> Isolator<E> {
     where
         Proposal: Future<Output = Result<AppliedCommand, Error>>,
     {
-        let encoded = command.encode();
+        let encoded = command.encode(self.catalog().encoding());
         if self.host.options.isolated.is_none() {
             return propose(command).await.map(drop);
         }
@@ -110,10 +110,7 @@ impl<E: Engine> Isolator<E> {
         for (key, value) in journal {
             let (user, command): Entry = wire::decode(&value)?;
             let command = Command::decode(&command).map_err(Failure::permanent)?;
-            let is_silence = matches!(
-                command,
-                Command::PutSilence { .. } | Command::PutZonedSilence { .. } | Command::EndSilence { .. }
-            );
+            let is_silence = matches!(command, Command::PutSilence { .. } | Command::EndSilence { .. });
 
             let result = self.repeat(isolated, command, user.as_deref()).await;
             if is_silence || phase == Phase::Complete {

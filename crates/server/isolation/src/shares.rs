@@ -1,16 +1,13 @@
 //! Members that were isolated at the same time can each have a share of a series' points. A member that has backfilled its share
 //! holds new writes until the others have backfilled theirs, or a new point would close a window that lacks them.
 
-use member::calls::{Call, Envelope, kind};
-use member::clustered::BACKFILL_TIMEOUT;
+use member::calls::{Call, kind};
+use member::clustered::wait_for_backfill;
 use member::host::Host;
 use member::membership::Membership;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
-
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Asks whether a member has points from an isolation that the cluster lacks.
 #[derive(Serialize, Deserialize)]
@@ -18,7 +15,7 @@ pub struct HasPointsToBackfill;
 
 impl Call for HasPointsToBackfill {
     type Response = bool;
-    const ENVELOPE: Envelope = Envelope::Own(kind::POINTS_TO_BACKFILL);
+    const KIND: u32 = kind::POINTS_TO_BACKFILL;
 }
 
 /// The progress of this member's backfill, as the others see it.
@@ -42,21 +39,10 @@ impl OwnShare {
     }
 }
 
-/// Waits until no other member has points to backfill, for [`BACKFILL_TIMEOUT`] at most.
+/// Waits until no other member has points to backfill.
 pub(crate) async fn wait_for_other_shares(host: &Host, membership: &dyn Membership) {
-    if !host.catalog().has_version_6() {
-        return;
-    }
-
-    let backfilled = async {
-        while has_any_peer_points(membership).await {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    if tokio::time::timeout(BACKFILL_TIMEOUT, backfilled).await.is_err() {
-        tracing::warn!(
-            "accepting writes although a backfill has not ended; its remaining points may be late"
-        );
+    if host.catalog().has_version_6() {
+        wait_for_backfill(|| has_any_peer_points(membership)).await;
     }
 }
 

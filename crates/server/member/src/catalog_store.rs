@@ -3,7 +3,7 @@
 
 use crate::catalog_lock::CatalogLock;
 use crate::error::Error;
-use catalog::{Catalog, Command, codec};
+use catalog::{Catalog, Command, Encoding, codec};
 use cluster::raft::Position;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -141,10 +141,10 @@ impl CatalogStore {
     }
 
     /// Logs the commands of a single server before they are applied. Blocks until they are durable.
-    pub fn log(&self, commands: &[(u64, Command)]) -> store::Result<()> {
+    pub fn log(&self, commands: &[(u64, Command)], encoding: Encoding) -> store::Result<()> {
         let mut batch = Batch::new();
         for (index, command) in commands {
-            batch.put(Family::Raft, command_key(*index), codec::compress(command.encode()));
+            batch.put(Family::Raft, command_key(*index), codec::compress(command.encode(encoding)));
         }
         let mut writer = self.writer.lock();
         self.state.write(&batch, true)?;

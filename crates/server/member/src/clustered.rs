@@ -52,7 +52,7 @@ pub(crate) mod store_relays;
 mod unsent;
 mod voters;
 
-pub use join::BACKFILL_TIMEOUT;
+pub use join::wait_for_backfill;
 pub use machine::is_clustered;
 
 use crate::catalog_lock::CatalogGuard;

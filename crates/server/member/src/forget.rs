@@ -1,6 +1,6 @@
 //! Logs in every shard that groups are to be forgotten.
 
-use crate::calls::{Call, Envelope};
+use crate::calls::Call;
 use crate::host::Host;
 use crate::membership::Membership;
 use cluster::carrier::kind;
@@ -25,7 +25,7 @@ pub(crate) struct ForgetGroups {
 
 impl Call for ForgetGroups {
     type Response = Vec<u32>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::FORGET);
+    const KIND: u32 = kind::FORGET;
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {

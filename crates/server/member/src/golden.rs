@@ -32,13 +32,13 @@ pub fn message<T: Serialize + DeserializeOwned>(samples: &mut Samples, format: &
 }
 
 fn call<C: Call>(samples: &mut Samples, name: &str) {
-    samples.generated(&format!("{name} request"), calls::encode_request::<C>, calls::decode_request::<C>);
-    samples.generated(&format!("{name} response"), calls::encode_response::<C>, calls::decode_response::<C>);
+    samples.versioned(&format!("{name} request"), calls::encode_request::<C>, calls::decode_request::<C>);
+    samples.versioned(&format!("{name} response"), calls::encode_response::<C>, calls::decode_response::<C>);
 }
 
 /// Named after [`cluster::carrier::kind`]. The request of `PROPOSE` is a command of the catalog.
 fn calls(samples: &mut Samples) {
-    message::<ProposeResponse>(samples, "PROPOSE response");
+    samples.versioned("PROPOSE response", ProposeResponse::encode, ProposeResponse::decode);
     message::<Result<AppliedCommand, String>>(samples, "result of a command");
     message::<ReadIndex>(samples, "READ_INDEX response");
     message::<(u64, SettleStage)>(samples, "SETTLE request");

@@ -16,6 +16,7 @@ pub mod forget;
 pub mod freeing;
 #[cfg(test)]
 mod golden;
+mod health_report;
 mod held_reports;
 pub mod host;
 mod in_flight;
@@ -39,5 +40,6 @@ pub mod task_stats;
 mod ticker;
 pub mod timers;
 pub mod version;
+mod version_5;
 mod wanted;
 pub mod wire;

@@ -1,7 +1,7 @@
 //! Consensus on the catalog and the shard logs, either [`crate::standalone`] or [`crate::clustered`]. [`crate::open`] picks
 //! the implementation; no other code depends on which.
 
-use crate::calls::{Call, decode_response, encode_request};
+use crate::calls::{self, Call, Encoding, decode_response, encode_request};
 use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::router::Points;
@@ -108,6 +108,11 @@ pub trait Membership: Send + Sync + 'static {
     /// Saves all shards, so that this member's store has their state.
     fn save_all(&self) -> BoxFuture<'_, ()>;
 
+    /// The encoding of calls that all other members can read.
+    fn encoding(&self) -> Encoding {
+        Encoding::Current
+    }
+
     /// Sends an encoded request to another member. Callers use the typed `call` and `call_all`.
     fn send(
         &self,
@@ -190,7 +195,9 @@ impl dyn Membership {
         call: &C,
         limit: Duration,
     ) -> Result<C::Response, Failure> {
-        decode_response::<C>(&self.send(to, C::ENVELOPE.topic(), encode_request(call), limit).await?)
+        let encoding = self.encoding();
+        let request = encode_request(call, encoding);
+        decode_response::<C>(&self.send(to, calls::topic::<C>(encoding), request, limit).await?)
     }
 
     /// Calls all other live members concurrently.

@@ -121,7 +121,14 @@ pub fn open(
 
     // Prepare the recovery of the shards.
     let for_resharding = tasks(&options, &replicated, &configuration, None);
-    shard_count::finish_change(&state, me, options.shards, (&for_resharding, settings(&options).lifetimes))?;
+    let encoding = replicated.catalog.read().encoding();
+    shard_count::finish_change(
+        &state,
+        me,
+        options.shards,
+        (&for_resharding, settings(&options).lifetimes),
+        encoding,
+    )?;
     drop(for_resharding);
     let recovery = Arc::new(Recovery {
         settings: settings(&options),

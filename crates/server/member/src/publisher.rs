@@ -13,7 +13,7 @@ use crate::host::Host;
 use crate::membership::Membership;
 use crate::wire::AppliedCommand;
 use alerting::Order;
-use catalog::Command;
+use catalog::{Command, PublishedEvent};
 use effects::outlet::PublisherMessage;
 use limits::Failure;
 use model::{Event, EventState, Purpose};
@@ -95,23 +95,15 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
 fn command(host: &Host, membership: &dyn Membership, order: Order, events: &[RunEvent]) -> Command {
     let now = host.recovery.clock.wall();
     let limits = host.replicated.outbox_limits();
-    let superseded: Vec<u32> = events.iter().map(|queued| queued.superseded).collect();
-    let terms: Vec<u64> = events.iter().map(|queued| queued.term).collect();
+    let has_terms = membership.has_terms() && host.catalog().fences_terms();
 
-    let events = events.iter().map(|queued| (queued.event.clone(), queued.revision)).collect();
-
-    if membership.has_terms() && host.catalog().fences_terms() {
-        return Command::PublishEventsOfTerms { order, events, terms, superseded, now, limits };
-    }
-
-    if superseded.iter().any(|count| *count > 0) {
-        return Command::PublishCountedEvents { order, events, superseded, now, limits };
-    }
-
-    match order {
-        Order::Task => Command::PublishEventsAhead { events, now, limits },
-        Order::Shard => Command::PublishEventsOfRuns { events, now, limits },
-    }
+    let published = |queued: &RunEvent| PublishedEvent {
+        event: queued.event.clone(),
+        revision: Some(queued.revision),
+        term: has_terms.then_some(queued.term),
+        superseded: queued.superseded,
+    };
+    Command::Publish { order, events: events.iter().map(published).collect(), now, limits }
 }
 
 /// Logs an alert for users who watch its task.

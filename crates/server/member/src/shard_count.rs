@@ -14,9 +14,6 @@ pub const KEY: &[u8] = b"shards";
 /// Present while the checkpoints are those of another number of shards: that number, and the index at which the new logs begin.
 const RESHARD: &[u8] = b"shards-before";
 
-/// Joining members read the number after these words, which every release sends.
-const REFUSAL: &str = "the cluster has ";
-
 /// The stored number, or else that of a new data directory. `wanted` is 0 unless it is configured.
 pub(crate) fn open(
     state: &State,
@@ -66,12 +63,14 @@ pub(crate) fn finish_change(
     me: MemberId,
     to: u32,
     tasks: (&Tasks, pipeline::Lifetimes),
+    encoding: catalog::Encoding,
 ) -> Result<(), Error> {
     let Some(bytes) = state.get(Family::Checkpoints, RESHARD)? else { return Ok(()) };
     let from = bytes.first_chunk().map_or(0, |from| u32::from_be_bytes(*from));
     let index = bytes.last_chunk().map_or(0, |index| u64::from_be_bytes(*index));
     let failed = |why| Error::Shard(format!("cannot change from {from} to {to} shards: {why}"));
-    let mut batch = reshard(state, tasks, (from, to), &local_position(me, index)).map_err(failed)?;
+    let mut batch =
+        reshard(state, tasks, (from, to), &local_position(me, index), encoding).map_err(failed)?;
     batch.delete(Family::Checkpoints, RESHARD);
     state.write(&batch, true)?;
     tracing::info!(from, to, "moved the restored state to another number of shards");
@@ -84,41 +83,9 @@ pub(crate) fn save(state: &State, shards: u32) -> store::Result<()> {
     state.write(&batch, true)
 }
 
-/// Why a member with `own` shards cannot join.
+/// Why a member with `own` shards cannot join. Version 5 reads the number from these words.
 pub(crate) fn refusal(cluster: u32, own: u32) -> String {
     format!(
-        "{REFUSAL}{cluster} shards, this member's data directory {own}: remove [cluster] shards from its configuration"
+        "the cluster has {cluster} shards, this member's data directory {own}: remove [cluster] shards from its configuration"
     )
-}
-
-/// Why a cluster has refused a joining member.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum JoinRefusal {
-    /// The cluster has this number of shards, and the member has another.
-    ShardCount(u32),
-    Other,
-}
-
-impl JoinRefusal {
-    /// Decodes a peer's refusal. The released wire format carries only the message of [`refusal`].
-    pub(crate) fn classify(message: &str) -> JoinRefusal {
-        let count = message.strip_prefix(REFUSAL).and_then(|rest| rest.split_once(" shards,"));
-        match count.and_then(|(shards, _)| shards.parse().ok()) {
-            Some(shards) => JoinRefusal::ShardCount(shards),
-            None => JoinRefusal::Other,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_number_is_read_from_the_refusals_of_all_releases() {
-        let released = "the cluster has 12 shards, this member's data directory 6: set [cluster] shards = 12 and empty the \
-                        data directory";
-        let found = [released, &refusal(4, 6), "the cluster has no capacity"].map(JoinRefusal::classify);
-        assert_eq!(found, [JoinRefusal::ShardCount(12), JoinRefusal::ShardCount(4), JoinRefusal::Other]);
-    }
 }

@@ -243,7 +243,8 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
         let last = next + commands.len() as u64 - 1;
 
         // The planner acts on a change as soon as it is applied, so it must be durable before.
-        replicated.retry(|| replicated.store.log(&commands));
+        let encoding = replicated.catalog.read().encoding();
+        replicated.retry(|| replicated.store.log(&commands, encoding));
         let responses = replicated.apply(last, &commands, is_alert_traffic(&commands), || ());
         for (reply, response) in replies.into_iter().zip(responses) {
             let _ = reply.send(response);

@@ -181,7 +181,7 @@ mod tests {
         };
 
         let mut all = TaskStats::default();
-        let failed = |shard, since| Some((shard, Failure { why: "a bug".into(), since }));
+        let failed = |shard, since| Some((shard, Failure::stopped("a bug".into(), since)));
         all.add(&TaskStats { throughput: 1.5, nodes: vec![counters.clone()], failed: failed(1, 20) });
         all.add(&TaskStats {
             throughput: 0.5,

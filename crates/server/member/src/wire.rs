@@ -1,7 +1,9 @@
-//! Postcard-encoded messages between members, other than Raft traffic and points.
+//! The messages about membership and leadership, which are postcard unless they say otherwise.
 
-use catalog::Task;
+use crate::version_5::Message;
+use catalog::{Encoding, Task};
 use cluster::MemberId;
+use cluster::carrier::kind;
 use limits::{Failure, permanent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,6 +30,19 @@ pub enum ProposeResponse {
     Retry(String),
     /// Leadership was lost before the commit: it may or may not be applied.
     Unknown(String),
+}
+
+impl ProposeResponse {
+    const MESSAGE: Message = Message::Response(kind::PROPOSE);
+
+    /// The response can have a task, so it is encoded like that of a call.
+    pub fn encode(&self, encoding: Encoding) -> bytes::Bytes {
+        Self::MESSAGE.encode(self, encoding)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<ProposeResponse, Failure> {
+        Self::MESSAGE.decode(bytes)
+    }
 }
 
 /// The response to a read index request.
@@ -83,6 +98,8 @@ pub enum JoinResponse {
     NotNow(String),
     /// Permanently rejected, with the reason.
     Refused(String),
+    /// The cluster has this number of shards, and the member another. Only a member that supports version 6 gets this.
+    OtherShardCount { shards: u32, why: String },
 }
 
 /// A request to the leader of a group.
@@ -111,7 +128,7 @@ pub enum SettleStage {
 }
 
 /// The first byte of every message.
-pub(crate) const VERSION: u8 = 1;
+const VERSION: u8 = 1;
 
 /// Encodes a message, prefixed with [`VERSION`].
 pub fn encode<T: Serialize>(value: &T) -> bytes::Bytes {
@@ -119,13 +136,8 @@ pub fn encode<T: Serialize>(value: &T) -> bytes::Bytes {
 }
 
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Failure> {
-    decode_after(bytes, 0)
-}
-
-/// Decodes after skipping `skipped` bytes that follow the version.
-pub(crate) fn decode_after<T: DeserializeOwned>(bytes: &[u8], skipped: usize) -> Result<T, Failure> {
     let plain = match bytes.split_first() {
-        Some((&VERSION, plain)) => plain.get(skipped..).unwrap_or_default(),
+        Some((&VERSION, plain)) => plain,
         Some((other, _)) => {
             return Err(permanent!(
                 "a message of another member has version {other}, this member reads {VERSION}: upgrade all to one version"

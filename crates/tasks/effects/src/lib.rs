@@ -202,6 +202,10 @@ impl World for Effects {
         self.outlet.events(events);
     }
 
+    fn encoding(&self) -> stored::Encoding {
+        if (self.home.has_version_6)() { stored::Encoding::Current } else { stored::Encoding::Version5 }
+    }
+
     fn set_term(&self, shard: u32, term: u64) {
         self.outlet.set_term(shard, term);
     }

@@ -5,16 +5,20 @@ use crate::checkpoint::{Outline, SavedTask, SeriesChunk, Sink};
 use crate::compile::compile_with;
 use crate::edge::EdgeKind;
 use crate::group::Group;
-use crate::node::{Call, NodeResponse, Write};
+use crate::node::{Call, Node, NodeResponse, Write};
 use crate::nodes::udf::data::{Data, Functions, Info};
 use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, sideload, udf};
 use crate::partition::Placement;
+use crate::shard::version_5::{ChunkCodec, LAYOUTS};
+use crate::state::States;
 use crate::task::RestoredLevels;
 use crate::{Effects, Server, Shard, Task};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Value};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use test_support::golden::{self, Hint, Samples};
+use test_support::golden::{self, Encoding, Hint, Samples};
 use tick::Mode;
 
 /// A script for each kind of node, and more for kinds that build different operators. A name begins with the kind.
@@ -140,6 +144,37 @@ fn node_states(samples: &mut Samples) {
     samples.require_implementors("pipeline", "Node", &operators);
 }
 
+pub(crate) fn declare_state<N: Node>(samples: &mut Samples, format: &str) {
+    let has_codec = ChunkCodec::of(&States::<N::State>::default()).is_some();
+    assert_eq!(has_codec, N::IS_EXTENSIBLE, "only an extensible {format} needs a codec for version 5");
+    if N::IS_EXTENSIBLE {
+        versioned::<N::State>(samples, format, stored::encode_compact);
+    } else {
+        samples.postcard::<N::State>(format);
+    }
+}
+
+/// `format` is also the name of the layout.
+fn versioned<T: Serialize + DeserializeOwned>(
+    samples: &mut Samples,
+    format: &str,
+    current: fn(&T) -> Vec<u8>,
+) {
+    let encode = |value: &T, encoding| match LAYOUTS.encode(format, value) {
+        Some(released) if encoding == Encoding::Version5 => released,
+        _ => current(value),
+    };
+    samples.versioned(format, encode, |mut bytes| match Encoding::of(bytes) {
+        Encoding::Version5 => LAYOUTS.take(format, &mut bytes),
+        Encoding::Current => stored::decode(bytes),
+    });
+}
+
+fn trailer<T: Serialize + DeserializeOwned>(samples: &mut Samples, format: &str) {
+    let encode = |value: &T| LAYOUTS.encode(format, value).expect("the value has its layout");
+    samples.released(format, encode, |mut bytes| LAYOUTS.take(format, &mut bytes));
+}
+
 fn build(script: &str) -> Result<Task, String> {
     let script =
         script.replace("BATCH", "STREAM|window().period(1s).every(1s)").replace("STREAM", "stream|from()");
@@ -166,18 +201,20 @@ impl Sink for SampleSink<'_> {
 }
 
 fn checkpoint(samples: &mut Samples) {
-    samples.postcard::<Outline>("checkpoint outline");
+    versioned::<Outline>(samples, "checkpoint outline", stored::encode);
     samples.postcard::<SeriesChunk>("checkpoint series");
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
-    samples.postcard::<SavedTask>("checkpoint task");
+    versioned::<SavedTask>(samples, "checkpoint task", stored::encode);
     samples.postcard::<crate::observation::Observation>("checkpoint observation");
     samples.postcard::<nodes::stats::Census>("response to a census");
-    samples.postcard::<query::progress::Progress>("trailer of query states");
-    samples.postcard::<Vec<Vec<String>>>("trailer of autoscale states");
-    samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
-    samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");
-    samples
-        .postcard::<Vec<Vec<nodes::alert::timeline::SeriesTiming>>>("series in the trailer of alert states");
+    trailer::<query::progress::Progress>(samples, "trailer of query states");
+    trailer::<Vec<Vec<String>>>(samples, "trailer of autoscale states");
+    trailer::<Vec<nodes::alert::timeline::Timeline>>(samples, "trailer of alert states");
+    trailer::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>(samples, "warm-ups in the trailer of alert states");
+    trailer::<Vec<Vec<nodes::alert::timeline::SeriesTiming>>>(
+        samples,
+        "series in the trailer of alert states",
+    );
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
     samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
     samples.postcard::<crate::summary::Activity>("checkpoint activity");
@@ -200,7 +237,7 @@ fn checkpoint(samples: &mut Samples) {
         Entry { clock: 3000, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
         &mut Effects::default(),
     );
-    shard.save(&mut SampleSink(samples));
+    shard.save_changes(&mut SampleSink(samples), Encoding::Version5, true);
 
     // The state of a group is in the shard that its points hash to.
     let tags = TagSet::new([("dc", "eu"), ("host", "a")]);

@@ -16,7 +16,7 @@ use crate::observed::Gap;
 use crate::partition::Placement;
 use crate::reasons::NodeError;
 use crate::reshard::{AnyTargets, Targets};
-use crate::state::{AnyStates, GroupState, States, Trailer};
+use crate::state::{AnyStates, GroupState, States};
 use crate::stats::NodeStats;
 use handlers::InlineKind;
 use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
@@ -280,7 +280,9 @@ pub trait Node: Send + Sync + 'static {
     /// soon as the task runs.
     const TIMED: bool = false;
 
-    const TRAILER: Option<Trailer<Self::State>> = None;
+    /// The state is saved in [an encoding](stored::encode_compact) in which it can gain fields, and `shard/version_5.rs` has an entry
+    /// for it. Other states are postcard, which is smaller and faster, and must not change.
+    const IS_EXTENSIBLE: bool = false;
 
     /// Processes the input of one entry, which has one message per parent, in order. Returns the output.
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>, inputs: &mut [Message]) -> Message;
@@ -489,7 +491,7 @@ fn own<N: Node>(states: &mut dyn AnyStates) -> &mut States<N::State> {
 
 impl<N: Node> AnyNode for N {
     fn states(&self) -> Box<dyn AnyStates> {
-        let mut states = States::with_trailer(N::TRAILER);
+        let mut states = States::<N::State>::new(N::IS_EXTENSIBLE);
         if N::TIMED {
             states.set_due(Time::MIN);
         }
@@ -577,7 +579,7 @@ impl<N: Node> AnyNode for N {
 
     #[cfg(test)]
     fn declare_state(&self, samples: &mut test_support::golden::Samples, format: &str) -> &'static str {
-        samples.postcard::<N::State>(format);
+        crate::golden::declare_state::<N>(samples, format);
         std::any::type_name::<N>()
     }
 }

@@ -12,12 +12,14 @@ mod moving;
 mod observed;
 mod prefetch;
 mod queries;
+mod records;
 mod rule_groups;
 mod scaled;
 mod series;
 mod summaries;
 mod tasks;
 mod traces;
+pub(crate) mod version_5;
 mod walk;
 mod watched;
 
@@ -348,7 +350,7 @@ impl Shard {
         {
             let why = "the server was short of memory, and this task held the most: keep fewer points in its windows, \
                        or give the server more memory";
-            self.end_failed(at, Failure { why: why.into(), since: now });
+            self.end_failed(at, Failure::stopped(why.into(), now));
             budget.release();
         }
     }
@@ -440,7 +442,7 @@ pub(crate) fn merge_repeated_errors(logs: &mut Vec<Log>, first: usize) {
 /// The reason why a task was unwound.
 fn unwind_failure(panic: &(dyn std::any::Any + Send), since: Time) -> Failure {
     if let Some(TaskEnded(why)) = panic.downcast_ref() {
-        return Failure { why: why.clone(), since };
+        return Failure::stopped(why.clone(), since);
     }
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());

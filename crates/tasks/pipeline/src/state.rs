@@ -26,20 +26,12 @@ pub trait GroupState: Default + Send + Serialize + DeserializeOwned + 'static {}
 impl<T: Default + Send + Serialize + DeserializeOwned + 'static> GroupState for T {}
 
 /// Key of a node's [`States::due`] among its chunks.
-const DUE: u32 = u32::MAX;
+pub(crate) const DUE: u32 = u32::MAX;
 
 /// True if `count` groups with numbers up to `last` fill a vector well enough. Tasks share group numbers, so one with a narrow
 /// filter may have few groups with high numbers.
 pub(crate) fn is_dense(count: usize, last: u32) -> bool {
     (last as usize) < CHUNK.max(8 * count)
-}
-
-/// Stores a part of a state that earlier releases lack. It follows the states of a chunk, where those releases ignore it, so
-/// it needs no cluster version. A chunk that they have saved has none.
-#[derive(Debug)]
-pub struct Trailer<S> {
-    pub write: fn(&[&S]) -> Vec<u8>,
-    pub read: fn(&mut [S], &[u8]) -> Result<(), LoadError>,
 }
 
 /// The states of one node in one shard.
@@ -64,7 +56,8 @@ pub struct States<S> {
     due_saved: Option<Time>,
     /// What each lambda of the node has cached about the shard's series. Not saved.
     bindings: Vec<Binding>,
-    trailer: Option<Trailer<S>>,
+    /// See [`crate::node::Node::IS_EXTENSIBLE`].
+    is_extensible: bool,
 }
 
 impl<S> Default for States<S> {
@@ -80,14 +73,14 @@ impl<S> Default for States<S> {
             due: Time::MAX,
             due_saved: Some(Time::MAX),
             bindings: Vec::new(),
-            trailer: None,
+            is_extensible: false,
         }
     }
 }
 
 impl<S> States<S> {
-    pub(crate) fn with_trailer(trailer: Option<Trailer<S>>) -> States<S> {
-        States { trailer, ..States::default() }
+    pub(crate) fn new(is_extensible: bool) -> States<S> {
+        States { is_extensible, ..States::default() }
     }
 
     pub(crate) fn take_binding(&mut self, slot: usize) -> Binding {
@@ -236,9 +229,11 @@ impl<S: GroupState> States<S> {
 
     /// `used` has a bit for each of the values that is the state of a group.
     fn encode(&self, used: u64, values: &[&S]) -> Vec<u8> {
-        let mut bytes = postcard::to_vec(&(used, values)).expect("plain values always encode");
-        bytes.extend(self.trailer.iter().flat_map(|trailer| (trailer.write)(values)));
-        bytes
+        if self.is_extensible {
+            stored::encode_compact(&(used, values))
+        } else {
+            postcard::to_vec(&(used, values)).expect("plain values always encode")
+        }
     }
 
     fn grow(&mut self, at: usize) {
@@ -330,12 +325,8 @@ impl<S: GroupState> AnyStates for States<S> {
             return Ok(());
         }
 
-        let ((used, mut values), rest): ((u64, Vec<S>), _) = postcard::take_from_bytes(bytes)?;
-        if let Some(trailer) = self.trailer.as_ref()
-            && !rest.is_empty()
-        {
-            (trailer.read)(&mut values, rest)?;
-        }
+        let (used, values): (u64, Vec<S>) =
+            if self.is_extensible { stored::decode(bytes)? } else { postcard::from_bytes(bytes)? };
         if values.len() > CHUNK {
             return Err("a chunk has too many states".into());
         }

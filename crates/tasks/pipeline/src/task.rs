@@ -35,27 +35,26 @@ pub struct Failure {
     pub why: String,
     /// The clock of the entry with which the task failed.
     pub since: Time,
+    #[serde(default)]
+    pub kind: FailureKind,
 }
 
-/// The beginning of the reason if a node panicked.
-const PANICKED: &str = "node panicked: ";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FailureKind {
+    /// The task was stopped deliberately, for example at its memory limit.
+    #[default]
+    Stopped,
     /// A node panicked, which is a bug in Farad.
     Panic,
-    /// The task was stopped deliberately, for example at its memory limit.
-    Stopped,
 }
 
 impl Failure {
-    pub(crate) fn panicked(message: &str, since: Time) -> Failure {
-        Failure { why: format!("{PANICKED}{message}"), since }
+    pub fn stopped(why: String, since: Time) -> Failure {
+        Failure { why, since, kind: FailureKind::Stopped }
     }
 
-    /// The released encoding of a failure has no field for the kind, so it is a prefix of the reason.
-    pub fn kind(&self) -> FailureKind {
-        if self.why.starts_with(PANICKED) { FailureKind::Panic } else { FailureKind::Stopped }
+    pub(crate) fn panicked(message: &str, since: Time) -> Failure {
+        Failure { why: format!("node panicked: {message}"), since, kind: FailureKind::Panic }
     }
 }
 

@@ -1,6 +1,8 @@
 //! A task as the logs and the checkpoints of the shards hold it. It can be built again when the catalog has another
 //! version.
 
+mod version_5;
+
 use model::Name;
 use pipeline::Server;
 use pipeline::compile::{CompiledScript, compile_with};
@@ -11,6 +13,7 @@ use pipeline::task::Task;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use stored::Encoding;
 use tick::{Mode, TaskType};
 
 /// Why a task cannot be built.
@@ -51,22 +54,14 @@ pub struct Definition {
     /// The user-defined functions that the script may use, as their agents reported them where it was started. Other
     /// members may run the task while their own agents are unavailable.
     pub functions: Functions,
-    /// The tag that its placement prefers. It follows the other fields as plain text.
-    #[serde(skip)]
+    /// The tag that its placement prefers.
     pub locality: Option<Name>,
-    /// Set if alert IDs make the placement narrower than the groups do. It follows `locality`.
-    #[serde(skip)]
+    /// Set if alert IDs make the placement narrower than the groups do.
     pub placement: Option<Placement>,
     /// Its deadmen watch the groups of a run that has just stopped.
-    #[serde(skip)]
+    #[serde(default)]
     pub keeps_watched: bool,
 }
-
-/// Precedes the locality tag if [`Definition::keeps_watched`] is set. It cannot occur in UTF-8.
-const WATCHED_MARKER: u8 = 0xfe;
-
-/// Precedes an encoded placement. It cannot occur in the UTF-8 of the locality tag.
-const PLACEMENT_MARKER: u8 = 0xff;
 
 /// One run of a task. The same task started again is another run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -135,30 +130,18 @@ fn refused(script: &str, diagnostic: tick::Diagnostic) -> DefinitionError {
 }
 
 impl Definition {
-    pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_vec(self).expect("plain values always encode");
-        bytes.extend(self.keeps_watched.then_some(WATCHED_MARKER));
-        bytes.extend(self.locality.as_deref().unwrap_or_default().as_bytes());
-        if let Some(placement) = &self.placement {
-            bytes.push(PLACEMENT_MARKER);
-            bytes.extend(postcard::to_vec(placement).expect("plain values always encode"));
-        }
-        bytes
+    /// `encoding` is the [catalog's](catalog::Catalog::encoding).
+    pub fn encode(&self, encoding: Encoding) -> Vec<u8> {
+        let released = if encoding == Encoding::Version5 { version_5::write(self) } else { None };
+        released.unwrap_or_else(|| stored::encode(self))
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Definition, String> {
-        let (definition, rest) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
-        let keeps_watched = rest.first() == Some(&WATCHED_MARKER);
-        let mut parts = rest[usize::from(keeps_watched)..].splitn(2, |byte| *byte == PLACEMENT_MARKER);
-        let tag = str::from_utf8(parts.next().unwrap_or_default()).map_err(|error| error.to_string())?;
-        let placement =
-            parts.next().map(postcard::from_bytes).transpose().map_err(|error| error.to_string())?;
-        Ok(Definition {
-            locality: (!tag.is_empty()).then(|| tag.into()),
-            placement,
-            keeps_watched,
-            ..definition
-        })
+        let definition = match Encoding::of(bytes) {
+            Encoding::Version5 => version_5::read(bytes),
+            Encoding::Current => stored::decode(bytes),
+        };
+        definition.map_err(|error| error.to_string())
     }
 
     /// Builds the task for the given number of shards.
@@ -200,10 +183,12 @@ mod tests {
             placement: Some(Placement::Whole("T".into())),
             keeps_watched: true,
         };
-        assert_eq!(Definition::decode(&definition.encode()).as_ref(), Ok(&definition));
-        assert!(Definition::decode(&definition.encode()[..10]).is_err());
+        for bytes in [Encoding::Version5, Encoding::Current].map(|encoding| definition.encode(encoding)) {
+            assert_eq!(Definition::decode(&bytes).as_ref(), Ok(&definition));
+            assert!(Definition::decode(&bytes[..10]).is_err());
+        }
 
-        let task = Definition::decode(&definition.encode())
+        let task = Definition::decode(&definition.encode(Encoding::Current))
             .and_then(|read| read.build(&Server::default(), 1).map_err(|error| error.to_string()));
         let task = task.expect("it builds");
         let names: Vec<&str> = task.names.iter().map(|name| &**name).collect();

@@ -11,7 +11,7 @@ use crate::taken::LastWrites;
 use pipeline::node::{Call, Write};
 use pipeline::partition::Placement;
 use std::sync::Arc;
-use test_support::golden::{self, Hint, Samples};
+use test_support::golden::{self, Encoding, Hint, Samples};
 
 #[test]
 fn formats_are_unchanged() {
@@ -47,7 +47,8 @@ fn entries(samples: &mut Samples) {
 
     samples.generated("task entry", TaskEntry::encode, TaskEntry::decode);
     samples.generated("task run", Run::encode, Run::decode);
-    samples.generated("task definition", Definition::encode, Definition::decode);
+    samples.versioned("task definition", Definition::encode, Definition::decode);
+    let released = |definition: &Definition| definition.encode(Encoding::Version5);
 
     let local = Definition {
         id: "T".into(),
@@ -62,18 +63,13 @@ fn entries(samples: &mut Samples) {
         placement: None,
         keeps_watched: false,
     };
-    samples.example("task definition with a locality tag", &local, Definition::encode, Definition::decode);
+    samples.example("task definition with a locality tag", &local, released, Definition::decode);
 
     let placed = Definition { placement: Some(Placement::Tags(vec!["service".into()])), ..local };
-    samples.example("task definition with a placement", &placed, Definition::encode, Definition::decode);
+    samples.example("task definition with a placement", &placed, released, Definition::decode);
 
     let watching = Definition { keeps_watched: true, ..placed };
-    samples.example(
-        "task definition that keeps watched groups",
-        &watching,
-        Definition::encode,
-        Definition::decode,
-    );
+    samples.example("task definition that keeps watched groups", &watching, released, Definition::decode);
     samples.generated(
         "tick entry",
         |tick: &Tick| AuxiliaryEntry::Tick(tick.clone()).encode(),

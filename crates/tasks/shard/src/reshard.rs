@@ -16,6 +16,7 @@ use raft_log::Position;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use store::{Batch, Family, State};
+use stored::Encoding;
 
 type Error = Box<dyn std::error::Error>;
 
@@ -34,6 +35,7 @@ pub fn reshard(
     (tasks, lifetimes): (&Tasks, Lifetimes),
     (from, to): (u32, u32),
     position: &Position,
+    encoding: Encoding,
 ) -> Result<Batch, Error> {
     let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None).with_lifetimes(lifetimes);
     let mut batch = Batch::new();
@@ -63,7 +65,7 @@ pub fn reshard(
     let mut writes = unfinished.writes(to, index);
     for (number, mut shard) in (0..).zip(shards) {
         let mut changes = Changes::default();
-        shard.save(&mut changes);
+        shard.save_changes(&mut changes, encoding, true);
         changes.set(POSITION, position.encode());
         changes.set(CLOCK, clock.to_be_bytes().to_vec());
         if time.lead.is_some() {

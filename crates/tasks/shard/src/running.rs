@@ -152,7 +152,7 @@ impl RunningShard {
             "the server crashed {times} times while this task was running: it was quarantined so that \
              everything else can continue; fix its script, or give the server more memory"
         );
-        self.shard.set_aside(&id, Failure { why, since: self.time.now });
+        self.shard.set_aside(&id, Failure::stopped(why, self.time.now));
         self.report_failures();
     }
 
@@ -395,7 +395,7 @@ impl RunningShard {
 
     /// Makes a checkpoint, unless nothing was applied since the last one or that is still in flight.
     /// `is_forced` includes the summaries even if they are not due.
-    pub fn checkpoint(&mut self, is_forced: bool) -> Option<Checkpoint> {
+    pub fn checkpoint(&mut self, encoding: stored::Encoding, is_forced: bool) -> Option<Checkpoint> {
         let index = self.applied();
         if index == self.saved {
             return None;
@@ -409,7 +409,7 @@ impl RunningShard {
             self.summaries_due = begun + SUMMARIES_INTERVAL;
         }
 
-        self.shard.save_changes(&mut changes, are_summaries_due);
+        self.shard.save_changes(&mut changes, encoding, are_summaries_due);
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
         if self.time.lead.is_some() {
@@ -448,7 +448,7 @@ impl RunningShard {
                 let task = &**task;
                 let shard = self.number;
                 let why = &failure.why;
-                if failure.kind() == FailureKind::Panic {
+                if failure.kind == FailureKind::Panic {
                     tracing::error!(
                         task,
                         shard,
@@ -483,7 +483,7 @@ mod tests {
         let mut running = RunningShard::new(2, 3, shard, at(4), Marks::in_memory(3).unwrap());
         let mut checkpoint_at = |index| {
             running.position = at(index);
-            running.checkpoint(false)
+            running.checkpoint(stored::Encoding::Current, false)
         };
         let first = checkpoint_at(9).expect("there is something to save");
         assert_eq!((first.generation, first.base, first.index), (3, 4, 9));

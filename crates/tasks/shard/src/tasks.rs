@@ -17,7 +17,7 @@ pub struct Tasks {
     /// By encoded run.
     built: Mutex<BTreeMap<Vec<u8>, Arc<Task>>>,
     /// The task that is about to be started, with its encoded definition.
-    prepared: Mutex<Option<(Vec<u8>, Arc<Task>)>>,
+    prepared: Mutex<Option<(Definition, Arc<Task>)>>,
 }
 
 impl Tasks {
@@ -39,7 +39,7 @@ impl Tasks {
     /// Builds a task that is about to start. [`Self::build`] reuses the result for its run.
     pub fn prepare(&self, definition: &Definition) -> Result<Arc<Task>, DefinitionError> {
         let task = self.build_measured(definition)?;
-        *self.prepared.lock() = Some((definition.encode(), task.clone()));
+        *self.prepared.lock() = Some((definition.clone(), task.clone()));
         Ok(task)
     }
 
@@ -67,12 +67,11 @@ impl Tasks {
             return Ok(task.clone());
         }
 
-        let Run { definition, .. } = Run::decode(run)?;
+        let definition = Definition::decode(&Run::decode(run)?.definition)?;
         let prepared = self.prepared.lock().take_if(|(prepared, _)| *prepared == definition);
         let built = match prepared {
             Some((_, task)) => task,
             None => {
-                let definition = Definition::decode(&definition)?;
                 self.build_measured(&definition).map_err(|error| format!("{}: {error}", definition.id))?
             }
         };

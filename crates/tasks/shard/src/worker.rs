@@ -204,7 +204,7 @@ impl Core {
             }
 
             let is_forced = interval.is_none();
-            if let Some(mut checkpoint) = running.checkpoint(is_forced) {
+            if let Some(mut checkpoint) = running.checkpoint(self.world.encoding(), is_forced) {
                 checkpoint.waiting = waiting.cloned();
                 self.world.save(checkpoint);
             }

@@ -6,6 +6,7 @@ use model::Event;
 use pipeline::node::{Call, Effects, Log, Write};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use stored::Encoding;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 /// Called by the threads of the shards, which may be blocked.
@@ -15,6 +16,11 @@ pub trait World: Send + Sync {
 
     /// The shard's events from now on are made by the leader of `term`.
     fn set_term(&self, _shard: u32, _term: u64) {}
+
+    /// The encoding of checkpoints that all members can read.
+    fn encoding(&self) -> Encoding {
+        Encoding::Current
+    }
 
     /// Saves a checkpoint, after the events that were published before it.
     fn save(&self, checkpoint: Checkpoint);

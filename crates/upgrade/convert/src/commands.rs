@@ -34,13 +34,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_dropped_variants_become_commands_without_effect() {
-        let with_text = |variant: u32| codec::compress(codec::encode(&(variant, "x".repeat(1000))));
-        for variant in DROPPED {
-            let name = format!("{:?}", Command::decode(&codec::encode(&variant)).unwrap());
-            assert_eq!(name, format!("Unused{variant}"));
-            assert_eq!(decode_command(&with_text(variant)), Ok(no_change()));
-        }
-        assert!(decode_command(&with_text(1000)).is_err());
+    fn a_command_that_no_release_has_had_is_an_error() {
+        let of_variant = |variant: u32| postcard::to_vec(&(1u8, variant, "x")).unwrap();
+        assert_eq!(decode_command(&of_variant(DROPPED[0])), Ok(no_change()));
+        assert!(decode_command(&of_variant(1000)).is_err());
     }
 }

@@ -1,14 +1,19 @@
-//! The records that only versions 2 and 3 have stored. The order of fields and variants is their format.
+//! The records that only versions 2 and 3 have stored. `records.json` has their layouts.
 
 use alert_types::{Ack, Cause, Change, EventKey, Handler, HandlerSpec, History, LostDelivery};
-use catalog::codec::decode;
 use catalog::key::{take_name, take_number};
-use catalog::{Error, MemberId};
+use catalog::{Error, MemberId, codec, version_5};
 use model::{Event, EventState, Inhibitor, Level, Name, TagSet, Time};
 use routing::{RoutedAlert, Timing};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use stored::version_5::Layouts;
+
+pub(crate) static LAYOUTS: LazyLock<Layouts> = LazyLock::new(|| Layouts::parse(include_str!("records.json")));
+
+const WHAT: &str = "a record of an earlier release";
 
 #[derive(Default)]
 pub(crate) struct Records {
@@ -163,36 +168,39 @@ pub(crate) struct Group {
     pub was_flushed: bool,
 }
 
+pub(crate) fn decode<T: DeserializeOwned>(key: &[u8], value: &[u8]) -> Result<T, Error> {
+    let plain = codec::decompress(WHAT, value)?;
+    codec::decode(WHAT, &version_5::upgrade(&LAYOUTS, &version_5::record_layout(key), WHAT, &plain)?)
+}
+
 impl Records {
     /// Returns false if the key is a current one.
     pub fn load(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Error> {
-        const WHAT: &str = "a record of an earlier release";
-
         let Some((&kind, mut rest)) = key.split_first() else { return Ok(false) };
         let damaged = || Error::damaged(WHAT, format!("unknown key {key:02x?}"));
         let number = || take_number(&mut &key[1..]).ok_or_else(damaged);
         let mut name = || take_name(&mut rest).ok_or_else(damaged);
 
         match kind {
-            b't' => self.topic(name()?).stored = decode(WHAT, value)?,
-            b'n' => self.topic(name()?).collected = decode(WHAT, value)?,
-            b'Q' => self.topic(name()?).pruned = decode(WHAT, value)?,
-            b'h' => _ = self.topic(name()?).defined.insert(name()?, decode(WHAT, value)?),
-            b'e' => _ = self.topic(name()?).events.insert(name()?, decode(WHAT, value)?),
-            b'v' => _ = self.topic(name()?).tags.insert(name()?, decode(WHAT, value)?),
-            b'j' => _ = self.topic(name()?).acks.insert(name()?, decode(WHAT, value)?),
-            b'N' => _ = self.topic(name()?).sent.insert(name()?, decode(WHAT, value)?),
-            b'H' => _ = self.history.changes.insert(number()?, decode(WHAT, value)?),
-            b'C' => _ = self.history.causes.insert(number()?, decode(WHAT, value)?),
-            b'L' => _ = self.history.losses.insert(number()?, decode(WHAT, value)?),
-            b'u' => _ = self.suppressed.insert((name()?, name()?), decode(WHAT, value)?),
-            b'A' => _ = self.heard.insert((name()?, name()?), decode(WHAT, value)?),
-            b'T' => _ = self.former_handlers.insert(name()?, decode(WHAT, value)?),
-            b'P' => _ = self.unsettled.insert((name()?, name()?), decode(WHAT, value)?),
-            b'J' => _ = self.journal.insert((name()?, name()?), decode(WHAT, value)?),
-            b'Y' => self.routes = Some(decode(WHAT, value)?),
-            b'I' => _ = self.routed.insert((name()?, name()?), decode(WHAT, value)?),
-            b'0' => _ = self.groups.insert(number()?, decode(WHAT, value)?),
+            b't' => self.topic(name()?).stored = decode(key, value)?,
+            b'n' => self.topic(name()?).collected = decode(key, value)?,
+            b'Q' => self.topic(name()?).pruned = decode(key, value)?,
+            b'h' => _ = self.topic(name()?).defined.insert(name()?, decode(key, value)?),
+            b'e' => _ = self.topic(name()?).events.insert(name()?, decode(key, value)?),
+            b'v' => _ = self.topic(name()?).tags.insert(name()?, decode(key, value)?),
+            b'j' => _ = self.topic(name()?).acks.insert(name()?, decode(key, value)?),
+            b'N' => _ = self.topic(name()?).sent.insert(name()?, decode(key, value)?),
+            b'H' => _ = self.history.changes.insert(number()?, decode(key, value)?),
+            b'C' => _ = self.history.causes.insert(number()?, decode(key, value)?),
+            b'L' => _ = self.history.losses.insert(number()?, decode(key, value)?),
+            b'u' => _ = self.suppressed.insert((name()?, name()?), decode(key, value)?),
+            b'A' => _ = self.heard.insert((name()?, name()?), decode(key, value)?),
+            b'T' => _ = self.former_handlers.insert(name()?, decode(key, value)?),
+            b'P' => _ = self.unsettled.insert((name()?, name()?), decode(key, value)?),
+            b'J' => _ = self.journal.insert((name()?, name()?), decode(key, value)?),
+            b'Y' => self.routes = Some(decode(key, value)?),
+            b'I' => _ = self.routed.insert((name()?, name()?), decode(key, value)?),
+            b'0' => _ = self.groups.insert(number()?, decode(key, value)?),
             _ => return Ok(false),
         }
         Ok(true)

@@ -17,7 +17,7 @@ pub struct Samples {
     /// Recorded samples that no format has claimed yet.
     unclaimed: Vec<Sample>,
     formats: BTreeSet<String>,
-    generator: Generator,
+    pub(super) generator: Generator,
     missing: Vec<Sample>,
     problems: Vec<String>,
 }
@@ -156,7 +156,7 @@ impl Samples {
 
     /// Checks the recorded samples of a format, and notes those of `current` that are not recorded. `reread`
     /// decodes a sample with the current code.
-    fn compare(
+    pub(super) fn compare(
         &mut self,
         format: &str,
         current: Result<Vec<Sample>, String>,
@@ -192,7 +192,7 @@ impl Samples {
         self.missing.extend(missing);
     }
 
-    fn problem(&mut self, name: &str, what: impl Display) {
+    pub(super) fn problem(&mut self, name: &str, what: impl Display) {
         self.problems.push(format!("`{name}` {what}"));
     }
 }

@@ -80,12 +80,10 @@ impl Facts {
     }
 
     /// Counts the refreshes that published events have superseded, in the topics that counted those events.
-    pub fn count_superseded(&mut self, decisions: &[Decision], superseded: &[u32]) {
-        let taken =
-            decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Disposition::Accepted);
-        for (decision, count) in taken {
+    pub fn count_superseded(&mut self, decision: &Decision, superseded: u32) {
+        if superseded > 0 && decision.reason == Disposition::Accepted {
             for in_topic in &decision.topics {
-                self.collect(&in_topic.topic, (*count).into());
+                self.collect(&in_topic.topic, superseded.into());
             }
         }
     }

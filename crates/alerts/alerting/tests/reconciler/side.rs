@@ -31,9 +31,12 @@ impl Side {
 
     pub fn publish(&mut self, event: Event, now: Time) {
         let identity = model::Identity { shard: 0, index: self.member.index + 1, sequence: 0 };
-        let events = vec![(Arc::new(Event { identity, ..event }), self.revision)];
+        let events = vec![catalog::PublishedEvent {
+            revision: Some(self.revision),
+            ..Arc::new(Event { identity, ..event }).into()
+        }];
         let limits = self.limits;
-        self.apply(Command::PublishEventsOfRuns { events, now: now + self.skew, limits });
+        self.apply(Command::Publish { order: alerting::Order::Shard, events, now: now + self.skew, limits });
     }
 
     /// The level of the node, after any reset.

@@ -247,7 +247,7 @@ impl World {
 
     fn publish(&mut self, mut event: Event) {
         event.identity.index = self.member.index + 1;
-        self.apply(Command::PublishEvents { events: vec![event.into()], now: self.now(), limits: limits() });
+        self.apply(Command::publish(vec![event.into()], self.now(), limits()));
     }
 
     fn report(&mut self, id @ (rule, host): AlertId, level: u8) {

@@ -1,6 +1,6 @@
 //! Asks a member's shards which alerts still have a group.
 
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use model::Name;
 use pipeline::Task;
@@ -18,7 +18,7 @@ pub struct GetLive(pub Arc<ExpiringAlerts>, pub LiveSearch);
 
 impl Call for GetLive {
     type Response = Vec<(u32, AlertIds)>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::LIVE);
+    const KIND: u32 = kind::LIVE;
 }
 
 /// How long the search for expired alerts waits for a busy worker.

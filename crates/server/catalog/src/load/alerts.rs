@@ -2,10 +2,10 @@
 
 use super::filled;
 use crate::key::Key;
+use crate::records::{StoredRouting, StoredSilence, StoredTree};
 use crate::{Error, codec};
+use alert_types::InhibitorSource;
 use alert_types::notification::Urgency;
-use alert_types::silence::Zone;
-use alert_types::{InhibitorSource, SilenceSpec};
 use alerting::capacity::Capacity;
 use alerting::log::GroupKey;
 use alerting::outbox::Row;
@@ -14,12 +14,6 @@ use alerting::subscription::{Tree, compile_routes};
 use alerting::{AlertKey, Facts, TopicDefinition};
 use model::Name;
 use std::mem::take;
-use std::sync::Arc;
-
-/// A silence is stored under one of these.
-fn of_silence(id: Name) -> [Key; 3] {
-    [Key::Silence(id.clone()), Key::ZonedSilence(id.clone()), Key::LabelSilence(id)]
-}
 
 fn of_source(InhibitorSource { task, node, group }: InhibitorSource) -> Key {
     Key::Inhibitor(task, node, group)
@@ -44,7 +38,7 @@ pub fn take_changed(state: &mut Facts) -> Vec<Key> {
         take(&mut topics.changed_definitions).into_iter().map(Key::TopicDefinition).collect();
     keys.extend(take(&mut topics.changed_counts).into_iter().map(Key::TopicCount));
     keys.extend(take(&mut topics.changed_alerts).into_iter().map(pair(Key::Alerts)));
-    keys.extend(holds.silences.take_changed().flat_map(of_silence));
+    keys.extend(holds.silences.take_changed().map(Key::Silence));
     keys.extend(holds.inhibitors.take_changed().map(of_source));
     keys.extend(holds.fading.take_changed().next().map(|_| Key::Fading));
     keys.extend(receivers.into_iter().map(Key::Receiver).chain(entries.into_iter().map(of_group)));
@@ -88,7 +82,7 @@ pub fn keys(state: &Facts) -> Vec<Key> {
         keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
     }
 
-    keys.extend(holds.silences.iter().flat_map(|silence| of_silence(silence.spec.id.clone())));
+    keys.extend(holds.silences.iter().map(|silence| Key::Silence(silence.spec.id.clone())));
     keys.extend(holds.inhibitors.iter().map(|(source, _)| of_source(source.clone())));
     keys.extend(log.receivers().keys().copied().map(Key::Receiver));
     keys.extend(log.entries().keys().cloned().map(of_group));
@@ -109,16 +103,6 @@ pub fn keys(state: &Facts) -> Vec<Key> {
 
 pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
     let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
-    let silence = |id: Name, sees_derived_labels| {
-        Some(
-            &holds
-                .silences
-                .get(&id)
-                .filter(|silence| silence.sees_derived_labels == sees_derived_labels)?
-                .spec,
-        )
-    };
-
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
         Key::Capacity => (*state.capacity != Capacity::default()).then(|| codec::encode(&*state.capacity)),
@@ -126,21 +110,16 @@ pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
         Key::AlertTally(rule, id) => state.tallies.alerts().get(&(rule, id)).map(codec::encode),
         Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
         Key::Tree => {
-            let tree =
-                state.tree.as_ref().map(|tree| (tree.routes.document.to_string(), tree.sees_derived_labels));
-            (tree.is_some() || state.urgency != Urgency::default())
-                .then(|| codec::encode(&(tree, state.urgency)))
+            let routing =
+                StoredRouting { tree: state.tree.as_ref().map(StoredTree::of), urgency: state.urgency };
+            (routing.tree.is_some() || routing.urgency != Urgency::default()).then(|| codec::encode(&routing))
         }
         Key::TopicDefinition(name) => Some(codec::encode(&topics.get(&name)?.definition())),
         Key::TopicCount(name) => {
             Some(topics.get(&name)?.collected()).filter(|count| *count > 0).as_ref().map(codec::encode)
         }
         Key::Alerts(topic, id) => filled(topics.with_id(&topic, &id)),
-        Key::Silence(id) => silence(id, false).filter(|spec| spec.zone.is_none()).map(codec::encode),
-        Key::ZonedSilence(id) => {
-            silence(id, false).and_then(|spec| Some(codec::encode(&(spec, spec.zone.as_ref()?))))
-        }
-        Key::LabelSilence(id) => silence(id, true).map(|spec| codec::encode(&(spec, &spec.zone))),
+        Key::Silence(id) => holds.silences.get(&id).map(|silence| codec::encode(&StoredSilence::of(silence))),
         Key::Inhibitor(task, node, group) => {
             filled(holds.inhibitors.of(&InhibitorSource { task, node, group }))
         }
@@ -180,9 +159,8 @@ pub fn load(state: &mut Facts, key: Key, value: &[u8]) -> Result<(), Error> {
         }
         Key::Trial => *state.trial.edit() = decode("the trial", value)?,
         Key::Tree => {
-            let (tree, urgency): (Option<(String, bool)>, _) = decode("the routing tree", value)?;
-            state.tree =
-                tree.map(|(json, sees_derived_labels)| Tree::new(compile_routes(&json), sees_derived_labels));
+            let StoredRouting { tree, urgency } = decode("the routing tree", value)?;
+            state.tree = tree.map(|tree| Tree::new(compile_routes(&tree.document), tree.sees_derived_labels));
             state.urgency = urgency;
         }
         Key::TopicDefinition(name) => {
@@ -192,14 +170,9 @@ pub fn load(state: &mut Facts, key: Key, value: &[u8]) -> Result<(), Error> {
         }
         Key::TopicCount(name) => topics.set_collected(&name, decode("the count of a topic", value)?),
         Key::Alerts(topic, id) => _ = topics.replace(&topic, &id, decode("an alert", value)?),
-        Key::Silence(_) => holds.silences.load(decode("a silence", value)?, false),
-        Key::ZonedSilence(_) => {
-            let (spec, zone): (SilenceSpec, _) = decode("a silence", value)?;
-            holds.silences.load(SilenceSpec { zone: Some(zone), ..spec }, false);
-        }
-        Key::LabelSilence(_) => {
-            let (spec, zone): (SilenceSpec, Option<Arc<Zone>>) = decode("a silence", value)?;
-            holds.silences.load(SilenceSpec { zone, ..spec }, true);
+        Key::Silence(_) => {
+            let StoredSilence { spec, sees_derived_labels } = decode("a silence", value)?;
+            holds.silences.load(spec, sees_derived_labels);
         }
         Key::Inhibitor(task, node, group) => {
             _ = holds.inhibitors.set(InhibitorSource { task, node, group }, decode("an inhibitor", value)?)
@@ -246,7 +219,7 @@ pub fn load(state: &mut Facts, key: Key, value: &[u8]) -> Result<(), Error> {
         Key::Unconfirmed(topic, id) => {
             _ = rejoins.unconfirmed.insert((topic, id), decode("an unconfirmed alert", value)?)
         }
-        _ => unreachable!("{key:?} is not a key of the alert state"),
+        _ => return Err(Error::damaged("a record", format!("{key:?} is not a key of this encoding"))),
     }
     Ok(())
 }

@@ -1,20 +1,13 @@
 //! The keys and values of the alert history. Consecutive changes share one value, which compresses well.
 
 use crate::key::Key;
+use crate::records::{StoredChange, StoredNotes};
 use crate::{Catalog, Error, codec};
-use alert_types::notes::Notes;
-use alert_types::{Cause, Change, LostDelivery};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Part of the format.
 const BLOCK_CHANGES: u64 = 16;
-
-/// Each change with its number. A cause is followed by its `is_acknowledged`.
-pub(crate) type Block = Vec<(u64, Change, Option<(Cause, bool)>, Vec<LostDelivery>)>;
-
-/// Each with the number of its change. They are stored apart from the changes, which are larger and rewritten less often.
-pub(crate) type NotesBlock = Vec<(u64, Notes)>;
 
 fn blocks(numbers: impl Iterator<Item = u64>) -> impl Iterator<Item = u64> {
     BTreeSet::from_iter(numbers.map(|number| number / BLOCK_CHANGES)).into_iter()
@@ -40,24 +33,27 @@ impl Catalog {
     pub(super) fn changes_in(&self, block: u64) -> Option<Vec<u8>> {
         let history = &self.alerting.history;
         let change = |number| {
-            let cause = history.cause(number).map(|cause| (cause, cause.is_acknowledged));
-            Some((number, history.get(number)?, cause, history.lost(number)))
+            let change = history.get(number)?.clone();
+            let cause = history.cause(number).cloned();
+            Some(StoredChange { number, change, cause, lost: history.lost(number).to_vec() })
         };
         super::filled(&Vec::from_iter(numbers_of(block).filter_map(change)))
     }
 
     pub(super) fn notes_in(&self, block: u64) -> Option<Vec<u8>> {
         let notes =
-            numbers_of(block).filter_map(|number| Some((number, self.alerting.history.notes(number)?)));
-        super::filled(&Vec::from_iter(notes))
+            |number| Some(StoredNotes { number, notes: self.alerting.history.notes(number)?.clone() });
+        super::filled(&Vec::from_iter(numbers_of(block).filter_map(notes)))
     }
 
     pub(super) fn load_changes(&mut self, block: &[u8]) -> Result<(), Error> {
         let history = &mut self.alerting.history;
-        for (number, change, cause, lost) in codec::decode::<Block>("changes of alerts", block)? {
+        for StoredChange { number, change, cause, lost } in
+            codec::decode::<Vec<_>>("changes of alerts", block)?
+        {
             history.put(number, change);
-            if let Some((cause, is_acknowledged)) = cause {
-                history.put_cause(number, Cause { is_acknowledged, ..cause });
+            if let Some(cause) = cause {
+                history.put_cause(number, cause);
             }
             if !lost.is_empty() {
                 history.put_lost(number, lost);
@@ -67,7 +63,7 @@ impl Catalog {
     }
 
     pub(super) fn load_notes(&mut self, block: &[u8]) -> Result<(), Error> {
-        for (number, notes) in codec::decode::<NotesBlock>("notes of alerts", block)? {
+        for StoredNotes { number, notes } in codec::decode::<Vec<_>>("notes of alerts", block)? {
             self.alerting.history.put_notes(number, notes);
         }
         Ok(())

@@ -73,7 +73,8 @@ pub struct Member {
 impl Member {
     /// Applies the next command as a member would: through bytes, then into its store.
     pub fn apply(&mut self, command: &Command) -> Result<Outcome, catalog::Rejection> {
-        let command = Command::decode(&command.encode()).expect("a command reads back");
+        let command =
+            Command::decode(&command.encode(self.catalog.encoding())).expect("a command reads back");
         self.index += 1;
         let outcome = self.catalog.apply(self.index, &command);
         self.inputs.append(self.catalog.take_plan_inputs());
@@ -93,7 +94,7 @@ impl Member {
 
     pub fn publish(&mut self, events: Vec<Arc<Event>>, limits: OutboxLimits) -> QueueChanges {
         let now = self.index as i64;
-        match self.apply(&Command::PublishEvents { events, now, limits }) {
+        match self.apply(&Command::publish(events, now, limits)) {
             Ok(Outcome::Published(published)) => published,
             other => panic!("publishing is never refused: {other:?}"),
         }

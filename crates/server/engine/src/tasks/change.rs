@@ -383,8 +383,8 @@ fn patch(before: &catalog::Task, change: TaskChange, functions: &Functions) -> R
     patch.dbrps = Some(checked.dbrps).filter(|dbrps| *dbrps != before.dbrps);
     patch.vars = change.vars;
 
-    let template_id = change.template_id.map(|id| Some(id.as_str().into()));
-    patch.template_id = template_id.filter(|id| *id != before.template_id);
+    let template_id = change.template_id.filter(|id| Some(id.as_str()) != before.template_id.as_deref());
+    patch.template_id = template_id.map(|id| catalog::TemplateChange::Set(id.into()));
     patch.script = script;
     Ok(patch)
 }

@@ -123,7 +123,7 @@ impl TaskView {
             return stored.or_else(|| self.failing_reason()).unwrap_or_default();
         };
         let since = jiff::Timestamp::from_nanosecond(failure.since.into()).unwrap_or_default();
-        let report = match failure.kind() {
+        let report = match failure.kind {
             FailureKind::Panic => "this is a bug in Farad, please report it; ",
             FailureKind::Stopped => "",
         };

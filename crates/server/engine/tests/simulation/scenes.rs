@@ -155,7 +155,13 @@ async fn lead_control_group(member: &Client) {
 
 pub async fn propose(story: &Story, from: &Client, leader: &Client, command: Command) {
     let topic = Topic { kind: kind::PROPOSE, group: 0 };
-    story.cluster.net.carrier(from.id).call(leader.id, topic, command.encode().into(), LIMIT).await.unwrap();
+    story
+        .cluster
+        .net
+        .carrier(from.id)
+        .call(leader.id, topic, command.encode(catalog::Encoding::Current).into(), LIMIT)
+        .await
+        .unwrap();
 }
 
 /// The catalog moves a shard before it has recorded that a member has become a voter of the shard's group.

@@ -3,7 +3,7 @@
 use super::{WORKER_TIMEOUT, has_tags, parse_matchers};
 use alert_types::labels::Matcher;
 use futures::future::join;
-use member::calls::{Call, Envelope, kind};
+use member::calls::{Call, kind};
 use member::host::Host;
 use member::membership::Membership;
 use pipeline::summary::Summary;
@@ -27,7 +27,7 @@ pub struct Watchers {
 
 impl Call for GetWatchers {
     type Response = Watchers;
-    const ENVELOPE: Envelope = Envelope::Own(kind::WATCHERS);
+    const KIND: u32 = kind::WATCHERS;
 }
 
 fn of_shard(shard: &Shard, matchers: &[(String, Matcher)]) -> Vec<String> {

@@ -334,7 +334,9 @@ impl Member {
                 Ok(view.unwrap_or(joining))
             }
             JoinResponse::NotNow(why) => Err(ClusterError::Unavailable(why)),
-            JoinResponse::Refused(why) => Err(ClusterError::Invalid(why)),
+            JoinResponse::Refused(why) | JoinResponse::OtherShardCount { why, .. } => {
+                Err(ClusterError::Invalid(why))
+            }
         }
     }
 

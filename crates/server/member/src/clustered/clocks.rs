@@ -5,7 +5,7 @@
 
 use super::Member;
 use super::peers::{PROBE_INTERVAL, PROBE_TIMEOUT};
-use crate::calls::{Call, Envelope};
+use crate::calls::Call;
 use cluster::{MemberId, carrier::kind};
 use futures::stream::{FuturesUnordered, StreamExt};
 use model::Time;
@@ -32,7 +32,7 @@ pub struct MemberTime {
 
 impl Call for GetTime {
     type Response = MemberTime;
-    const ENVELOPE: Envelope = Envelope::Own(kind::TIME);
+    const KIND: u32 = kind::TIME;
 }
 
 /// A [`MemberTime`] that can be compared with those of other moments.

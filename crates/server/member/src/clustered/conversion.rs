@@ -2,7 +2,7 @@
 //! (`docs/internals/formats.md`).
 
 use super::Member;
-use crate::calls::{Call, Envelope, kind};
+use crate::calls::{Call, kind};
 use crate::membership::CALL_TIMEOUT;
 use catalog::Command;
 use catalog::version::SUPPORTED;
@@ -22,7 +22,7 @@ pub(crate) struct GetConvertedIndex;
 
 impl Call for GetConvertedIndex {
     type Response = u64;
-    const ENVELOPE: Envelope = Envelope::Own(kind::CONVERTED_INDEX);
+    const KIND: u32 = kind::CONVERTED_INDEX;
 }
 
 pub(super) fn serve(member: &Arc<Member>) {

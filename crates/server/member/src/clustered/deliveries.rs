@@ -4,7 +4,7 @@
 //! harmless, and cannot overtake the alert's next notification.
 
 use super::Member;
-use crate::calls::{Call, Envelope};
+use crate::calls::Call;
 use crate::membership::CALL_TIMEOUT;
 use cluster::{MemberId, carrier::kind};
 use futures::future::BoxFuture;
@@ -26,12 +26,12 @@ pub struct TakeAttempt(u64);
 
 impl Call for Deliver {
     type Response = RemoteResult;
-    const ENVELOPE: Envelope = Envelope::Own(kind::DELIVER);
+    const KIND: u32 = kind::DELIVER;
 }
 
 impl Call for TakeAttempt {
     type Response = Option<RemoteAttempt>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::TAKE_ATTEMPT);
+    const KIND: u32 = kind::TAKE_ATTEMPT;
 }
 
 /// Announces a pause, or else asks for the current ones.
@@ -40,7 +40,7 @@ pub struct SharePauses(Option<Pause>);
 
 impl Call for SharePauses {
     type Response = Vec<Pause>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::PAUSE);
+    const KIND: u32 = kind::PAUSE;
 }
 
 struct Delegator {

@@ -2,8 +2,7 @@
 
 use super::Member;
 use super::replica::GroupReplica;
-use crate::calls::{Call, Envelope, kind};
-use crate::gather_calls;
+use crate::calls::{Call, kind};
 use crate::membership::CALL_TIMEOUT;
 use futures::stream::{FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
@@ -41,13 +40,22 @@ pub struct GetQuorumTime;
 
 impl Call for GetQuorumTime {
     type Response = Duration;
-    const ENVELOPE: Envelope = Envelope::Own(kind::QUORUM_TIME);
+    const KIND: u32 = kind::QUORUM_TIME;
 }
 
-gather_calls! {
-    GetStatus => Option<ClusterStatus>, 3, 4;
-    GetCrashes => Vec<Crash>, 6, 7;
-    SaveShards => Vec<(u32, u64)>, 14, 12;
+impl Call for GetStatus {
+    type Response = Option<ClusterStatus>;
+    const KIND: u32 = kind::STATUS;
+}
+
+impl Call for GetCrashes {
+    type Response = Vec<Crash>;
+    const KIND: u32 = kind::CRASHES;
+}
+
+impl Call for SaveShards {
+    type Response = Vec<(u32, u64)>;
+    const KIND: u32 = kind::SAVE_SHARDS;
 }
 
 pub(super) fn serve(member: &Arc<Member>) {

@@ -2,7 +2,7 @@
 //! be stopped.
 
 use super::Member;
-use super::peers::{CONTROL_GROUP, PROBE_INTERVAL, Report};
+use super::peers::{PROBE_INTERVAL, Report};
 use super::replica::GroupReplica;
 use crate::membership::WriteTarget;
 use catalog::{MemberStatus, ShardPlace};
@@ -31,7 +31,7 @@ pub(super) struct Observations {
     /// When a leader last accepted points for each shard.
     accepted: BTreeMap<u32, Instant>,
     /// For the control group and each led shard, if it has unapplied entries: its applied index, and since when it has had that.
-    waiting: BTreeMap<u32, (Option<u64>, Instant)>,
+    waiting: BTreeMap<u64, (Option<u64>, Instant)>,
     lost: BTreeSet<u32>,
     /// This member has had all its replicas, up to date, since it started.
     was_complete: bool,
@@ -72,11 +72,15 @@ impl Member {
         let is_damaged = self.host.recovery.state.damage().is_some();
         let relayed = |id| Some((id, self.carrier.via(id)?));
 
+        let control = self.control.status();
+        let has_backlog = control.applied_index < control.commit_index;
+
         let mut report = Report {
             accepting: shards(&|replica, status| self.accepts_points(replica, status)),
             catching_up: shards(&|_, status| {
                 !status.has_caught_up || status.fatal.is_some() || is_damaged || !is_current
             }),
+            lacks_control_log: self.is_stuck(0, &control, has_backlog) || !is_current,
             empty: shards(&|_, status| status.last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
@@ -89,11 +93,6 @@ impl Member {
         };
         report.catching_up.extend(self.catalog().places().filter(is_closed).map(|(shard, _)| shard));
 
-        let control = self.control.status();
-        let has_backlog = control.applied_index < control.commit_index;
-        if self.is_stuck(CONTROL_GROUP, &control, has_backlog) || !is_current {
-            report.catching_up.push(CONTROL_GROUP);
-        }
         report
     }
 
@@ -101,20 +100,20 @@ impl Member {
         let is_open =
             status.leads() && status.confirmed_leader().is_some() && replica.intake.accepts_points();
         let has_backlog = is_open && status.applied_index < status.last_index;
-        let is_stuck = self.is_stuck(replica.shard, status, has_backlog);
+        let is_stuck = self.is_stuck(shard::entry::group(replica.shard), status, has_backlog);
         if has_backlog { !is_stuck } else { is_open && status.stalled.is_none() }
     }
 
     /// Samples the applied index of a replica, and returns whether it has stopped advancing through a backlog.
-    fn is_stuck(&self, shard: u32, status: &Status, has_backlog: bool) -> bool {
+    fn is_stuck(&self, group: u64, status: &Status, has_backlog: bool) -> bool {
         let waiting = &mut self.observations.lock().waiting;
         if !has_backlog {
-            waiting.remove(&shard);
+            waiting.remove(&group);
             return false;
         }
 
         let now = Instant::now();
-        let (applied, since) = waiting.entry(shard).or_insert((status.applied_index, now));
+        let (applied, since) = waiting.entry(group).or_insert((status.applied_index, now));
         if *applied != status.applied_index {
             *applied = status.applied_index;
             *since = now;

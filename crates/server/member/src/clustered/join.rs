@@ -4,8 +4,8 @@ use super::Member;
 use super::gather::GetStatus;
 use super::health::has_majority;
 use crate::membership::{CALL_TIMEOUT, Responses};
-use crate::shard_count::{self, JoinRefusal};
 use crate::wire::{self, Join, JoinResponse, ReadIndex, SettleStage};
+use crate::{shard_count, version_5};
 use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
@@ -31,7 +31,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long to wait for an isolated member's backfill.
-pub const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
+const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long deliveries continue during an election of the control group, or after a pause of this process.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -116,7 +116,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             && !member.catalog().is_outdated()
         {
             member.backfill_done.send_replace(false);
-            member.host.spawn(wait_for_backfill(member.clone()));
+            member.host.spawn(admit_writes(member.clone()));
             *member.current_since.lock() = Instant::now();
             member.current.send_replace(true);
             member.host.spawn(resume_deliveries(member.clone(), was_stalled.clone()));
@@ -147,18 +147,23 @@ pub async fn monitor_isolated_peers(member: Arc<Member>) {
 }
 
 /// Admits writes once other members have backfilled their points, which are older.
-async fn wait_for_backfill(member: Arc<Member>) {
-    let begun = Instant::now();
-    while member.awaits_backfill().await {
-        tokio::time::sleep(STATUS_POLL_INTERVAL).await;
-        if begun.elapsed() >= BACKFILL_TIMEOUT {
-            tracing::warn!(
-                "accepting writes although a backfill has not ended; its remaining points may be late"
-            );
-            break;
-        }
-    }
+async fn admit_writes(member: Arc<Member>) {
+    wait_for_backfill(|| member.awaits_backfill()).await;
     member.backfill_done.send_replace(true);
+}
+
+/// Waits while `is_pending` finds a backfill that must precede new writes, for [`BACKFILL_TIMEOUT`] at most.
+pub async fn wait_for_backfill<F: Future<Output = bool>>(is_pending: impl Fn() -> F) {
+    let backfilled = async {
+        while is_pending().await {
+            tokio::time::sleep(STATUS_POLL_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(BACKFILL_TIMEOUT, backfilled).await.is_err() {
+        tracing::warn!(
+            "accepting writes although a backfill has not ended; its remaining points may be late"
+        );
+    }
 }
 
 /// Resumes deliveries once isolated members have merged their notification logs. They may have sent or superseded the
@@ -394,7 +399,9 @@ impl Member {
         let others: Vec<MemberId> =
             self.network.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in others {
-            if let Ok(JoinResponse::Refused(why)) = self.request_join(id).await {
+            if let Ok(JoinResponse::Refused(why) | JoinResponse::OtherShardCount { why, .. }) =
+                self.request_join(id).await
+            {
                 self.shut_down(why);
                 return;
             }
@@ -466,7 +473,7 @@ impl Member {
         for id in members {
             joined = match self.request_join(id).await.map(|response| self.follow(response)) {
                 Ok(JoinResponse::Welcome { .. }) => return Ok(()),
-                Ok(JoinResponse::Refused(why)) => {
+                Ok(JoinResponse::Refused(why) | JoinResponse::OtherShardCount { why, .. }) => {
                     self.shut_down(why.clone());
                     return Err(Failure::Permanent(why));
                 }
@@ -479,18 +486,24 @@ impl Member {
 
     /// Acts on the response to this member's join request, and returns what remains of it.
     pub(super) fn follow(&self, response: JoinResponse) -> JoinResponse {
-        match &response {
-            // The control group sends the catalog next.
-            JoinResponse::Welcome { cluster, .. } => self.set_cluster_id(cluster),
-            // A sole voter already has data, which is tied to its number of shards.
-            JoinResponse::Refused(why) if self.adopts_shard_count && !self.is_only_voter() => {
-                if let JoinRefusal::ShardCount(shards) = JoinRefusal::classify(why) {
-                    return JoinResponse::NotNow(self.adopt_shard_count(shards));
-                }
+        let (shards, why) = match response {
+            JoinResponse::Welcome { ref cluster, .. } => {
+                // The control group sends the catalog next.
+                self.set_cluster_id(cluster);
+                return response;
             }
-            JoinResponse::Refused(_) | JoinResponse::NotNow(_) => {}
+            JoinResponse::NotNow(_) => return response,
+            JoinResponse::Refused(why) => (version_5::shard_count_in(&why), why),
+            JoinResponse::OtherShardCount { shards, why } => (Some(shards), why),
+        };
+
+        match shards {
+            // A sole voter already has data, which is tied to its number of shards.
+            Some(shards) if self.adopts_shard_count && !self.is_only_voter() => {
+                JoinResponse::NotNow(self.adopt_shard_count(shards))
+            }
+            _ => JoinResponse::Refused(why),
         }
-        response
     }
 
     /// Restarts this member with the cluster's number of shards. Returns why it cannot join yet.
@@ -523,7 +536,11 @@ impl Member {
         }
 
         if cluster.shards != shards {
-            return JoinResponse::Refused(shard_count::refusal(cluster.shards, shards));
+            let why = shard_count::refusal(cluster.shards, shards);
+            if newcomer.supported_version() < 6 {
+                return JoinResponse::Refused(why);
+            }
+            return JoinResponse::OtherShardCount { shards: cluster.shards, why };
         }
 
         if let Some(namesake) = namesake

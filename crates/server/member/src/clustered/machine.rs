@@ -206,10 +206,13 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn nothing_is_applied_after_a_command_that_needs_a_newer_build() {
         let next = SUPPORTED + 1;
-        let harmless = || Command::DeleteTask { id: "t".into() }.encode();
+        let harmless = || Command::DeleteTask { id: "t".into() }.encode(catalog::Encoding::Current);
         for (command, cause) in [
             (vec![1, 0xff, 0x7f], "cannot decode a command".to_owned()),
-            (Command::RaiseVersion { version: next }.encode(), format!("needs cluster version {next}")),
+            (
+                Command::RaiseVersion { version: next }.encode(catalog::Encoding::Current),
+                format!("needs cluster version {next}"),
+            ),
         ] {
             let dir = tempfile::tempdir().unwrap();
             let machine = open(&DataDir::open(dir.path()).unwrap());
@@ -229,7 +232,9 @@ mod tests {
     async fn a_member_stops_and_stores_nothing_if_an_earlier_release_has_converted_the_log() {
         let dir = tempfile::tempdir().unwrap();
         let machine = open(&DataDir::open(dir.path()).unwrap());
-        let raise = |index, version| entry(index, Command::RaiseVersion { version }.encode());
+        let raise = |index, version| {
+            entry(index, Command::RaiseVersion { version }.encode(catalog::Encoding::Current))
+        };
         machine.apply_all(&[raise(1, OLDEST - 1)]).unwrap();
 
         let error = machine.apply_all(&[raise(2, OLDEST)]).unwrap_err().to_string();
@@ -242,9 +247,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         let machine = open(&data_dir);
-        machine.apply_all(&[entry(1, Command::DeleteTask { id: "t".into() }.encode())]).unwrap();
+        machine
+            .apply_all(&[entry(1, Command::DeleteTask { id: "t".into() }.encode(catalog::Encoding::Current))])
+            .unwrap();
         assert_eq!(data_dir.format().read().unwrap(), Some(OLDEST));
-        machine.apply_all(&[entry(2, Command::RaiseVersion { version: SUPPORTED }.encode())]).unwrap();
+        machine
+            .apply_all(&[entry(
+                2,
+                Command::RaiseVersion { version: SUPPORTED }.encode(catalog::Encoding::Current),
+            )])
+            .unwrap();
         assert_eq!(data_dir.format().read().unwrap(), Some(SUPPORTED));
     }
 }

@@ -6,7 +6,7 @@ use crate::membership::{Commit, Membership, WriteTarget};
 use crate::router::{Lanes, Points};
 use crate::wire::{AppliedCommand, SettleStage};
 use bytes::Bytes;
-use catalog::Command;
+use catalog::{Command, Encoding};
 use cluster::raft::Group;
 use cluster::{Carrier, MemberId, Topic};
 use futures::FutureExt;
@@ -120,6 +120,10 @@ impl Membership for Member {
             })
         }
         .boxed()
+    }
+
+    fn encoding(&self) -> Encoding {
+        self.catalog().encoding()
     }
 
     fn linearizable(&self) -> BoxFuture<'_, Result<(), ClusterError>> {

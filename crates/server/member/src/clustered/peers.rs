@@ -2,7 +2,8 @@
 //! relay. Gossip cannot do this job: it reports a member as alive as long as any other member reaches it.
 
 use super::Member;
-use crate::calls::{Call, Envelope, decode_response, encode_request};
+use crate::calls::{self, Call, decode_response, encode_request};
+pub use crate::health_report::Report;
 use cluster::relay::Path;
 use cluster::{Carrier, MemberId, carrier::kind};
 use futures::future::join_all;
@@ -22,53 +23,12 @@ const RELAYS_MAX: usize = 3;
 /// Consecutive direct responses before a relay is dropped, so that a lossy link does not flap.
 const DIRECT_RESPONSES_MIN: u32 = 5;
 
-/// Stands for the control group among shard numbers. The encoding of [`Report`] is released, and builds that do not know
-/// this number ignore it.
-pub(super) const CONTROL_GROUP: u32 = u32::MAX;
-
 #[derive(Serialize, Deserialize)]
 pub struct GetReport;
 
-/// A member's report on its own health.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Report {
-    /// The shards that it leads and commits points for.
-    pub accepting: Vec<u32>,
-    /// The member's replicas of these shards are closed, stopped or damaged, or have not caught up since it
-    /// started. Or its catalog is not up to date. Includes `CONTROL_GROUP` while it does not apply that
-    /// group's log.
-    pub catching_up: Vec<u32>,
-    /// The member's replicas of these shards have no log, and do not vote until a leader has filled them.
-    pub empty: Vec<u32>,
-    pub disk_failure: Option<String>,
-    /// The member runs its shards in isolation, and so leads none for the cluster.
-    pub isolated: bool,
-    /// The peers that it reaches only through a relay, with that relay.
-    pub relays: Vec<(MemberId, MemberId)>,
-}
-
 impl Call for GetReport {
     type Response = Report;
-    const ENVELOPE: Envelope = Envelope::Own(kind::HEALTH);
-}
-
-impl Report {
-    pub fn is_fit_to_lead(&self) -> bool {
-        !self.isolated && self.disk_failure.is_none()
-    }
-
-    /// The definition of a working replica, of a shard or else of the control group.
-    pub fn works(&self, shard: Option<u32>) -> bool {
-        self.is_fit_to_lead() && shard.is_none_or(|shard| self.is_up_to_date(shard))
-    }
-
-    pub fn applies_control_log(&self) -> bool {
-        self.is_up_to_date(CONTROL_GROUP)
-    }
-
-    pub fn is_up_to_date(&self, shard: u32) -> bool {
-        !self.catching_up.contains(&shard)
-    }
+    const KIND: u32 = kind::HEALTH;
 }
 
 /// Keeps one probe running for each peer, and takes this member's own report.
@@ -144,8 +104,10 @@ impl Member {
     /// Returns false if the peer did not respond at all.
     async fn fetch_report(&self, id: MemberId) -> bool {
         let requested = Instant::now();
-        let request = encode_request(&GetReport);
-        let response = self.carrier.call(id, GetReport::ENVELOPE.topic(), request, PROBE_TIMEOUT).await;
+        let encoding = self.catalog().encoding();
+        let request = encode_request(&GetReport, encoding);
+        let response =
+            self.carrier.call(id, calls::topic::<GetReport>(encoding), request, PROBE_TIMEOUT).await;
         self.record_report(
             id,
             requested,

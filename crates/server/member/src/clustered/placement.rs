@@ -180,7 +180,8 @@ impl Member {
     /// Proposes without forwarding. If leadership was lost, the next leader makes the change.
     pub(super) async fn propose_as_leader(&self, command: &Command) -> Result<(), Failure> {
         use crate::wire::ProposeResponse;
-        match self.propose_here(self.me(), command.encode().into()).await {
+        let bytes = command.encode(self.catalog().encoding());
+        match self.propose_here(self.me(), bytes.into()).await {
             ProposeResponse::Done(done) => done.map(drop).map_err(Failure::Permanent),
             other => Err(transient!("{other:?}")),
         }

@@ -95,7 +95,7 @@ impl Member {
             return ProposeResponse::Retry("the control group has no leader".into());
         };
         // An outdated cluster may still return to a build that cannot decompress.
-        let plain = command.encode();
+        let plain = command.encode(self.catalog().encoding());
         let body =
             Bytes::from(if self.catalog().is_outdated() { plain } else { catalog::codec::compress(plain) });
         if leader == self.me() {
@@ -104,7 +104,7 @@ impl Member {
 
         match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
             Ok(response) => {
-                wire::decode(&response).unwrap_or_else(|why| ProposeResponse::Unknown(why.into()))
+                ProposeResponse::decode(&response).unwrap_or_else(|why| ProposeResponse::Unknown(why.into()))
             }
             Err(
                 error @ (CarryError::Unreachable { .. } | CarryError::Denied { .. } | CarryError::Refused(_)),

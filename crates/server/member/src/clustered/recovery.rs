@@ -8,7 +8,7 @@ use super::Member;
 use super::admin::cluster_error;
 use super::health::has_majority;
 use super::replica::ForceVoter;
-use crate::calls::{Call, Envelope};
+use crate::calls::Call;
 use crate::membership::CALL_TIMEOUT;
 use crate::replica::Replica;
 use catalog::{Command, MemberStatus};
@@ -43,12 +43,12 @@ pub struct ReplicaState {
 impl Call for GetReplica {
     /// The replica, and the last index of the shard from which a shard that the member leads has accepted loopback points.
     type Response = (Option<ReplicaState>, u64);
-    const ENVELOPE: Envelope = Envelope::Own(kind::REPLICA);
+    const KIND: u32 = kind::REPLICA;
 }
 
 impl Call for ForceVoter {
     type Response = bool;
-    const ENVELOPE: Envelope = Envelope::Own(kind::FORCE_VOTER);
+    const KIND: u32 = kind::FORCE_VOTER;
 }
 
 pub(super) fn serve(member: &Arc<Member>) {

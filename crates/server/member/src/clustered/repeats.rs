@@ -59,7 +59,7 @@ mod tests {
     /// Returns whether the command was proposed.
     fn submit(recent: &RecentProposals, from: MemberId, command: &Command, fails: bool) -> bool {
         let mut is_proposed = false;
-        let pending = recent.once(from, command.encode().into(), |_| {
+        let pending = recent.once(from, command.encode(catalog::Encoding::Current).into(), |_| {
             is_proposed = true;
             if fails { async { Err(ProposeError::Stopped) }.boxed() } else { std::future::pending().boxed() }
         });

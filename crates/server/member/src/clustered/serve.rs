@@ -147,7 +147,10 @@ impl Member {
                 }
                 Join::Founds => Ok(wire::encode(&self.claims_bootstrap())),
             },
-            kind::PROPOSE => Ok(wire::encode(&self.propose_here(from, body.clone()).await)),
+            kind::PROPOSE => {
+                let response = self.propose_here(from, body.clone()).await;
+                Ok(response.encode(self.catalog().encoding()))
+            }
             kind::READ_INDEX => Ok(wire::encode(&self.read_index_here().await)),
             kind::SETTLE => {
                 let (index, settled) = wire::decode(body)?;

@@ -1,7 +1,7 @@
 //! Lets other members make the requests of a member that cannot reach a store of rule groups. Needs cluster version 6.
 
 use super::Member;
-use crate::calls::{Call, Envelope};
+use crate::calls::Call;
 use cluster::{MemberId, carrier::kind};
 use effects::prometheus::{Endpoint, Relayed, Relays, Reply, Request};
 use futures::future::BoxFuture;
@@ -22,7 +22,7 @@ pub struct AskStore {
 impl Call for AskStore {
     /// The status and the body of the store's response.
     type Response = Result<(u16, ByteBuf), Fault>;
-    const ENVELOPE: Envelope = Envelope::Own(kind::ASK_STORE);
+    const KIND: u32 = kind::ASK_STORE;
 }
 
 struct Peers(Weak<Member>);

@@ -1,7 +1,7 @@
 //! Calls for what only one member knows about the shards that it leads and the writes that it receives.
 
 use super::Host;
-use crate::gather_calls;
+use crate::calls::{Call, kind};
 use crate::task_stats::{Ingress, TaskStats};
 use futures::future::join_all;
 use pipeline::Shard;
@@ -67,13 +67,34 @@ impl Host {
     }
 }
 
-gather_calls! {
-    GetTaskStats => (BTreeMap<String, TaskStats>, Vec<Ingress>), 0, 0;
-    GetEndpoint => Vec<EndpointRow>, 1, 2;
-    GetEndpointBytes => usize, 2, 3;
-    ReloadSources => Option<String>, 4, 5;
-    GetFunctions => Vec<String>, 5, 6;
-    TryOverrides => Option<String>, 9, 5;
+impl Call for GetTaskStats {
+    type Response = (BTreeMap<String, TaskStats>, Vec<Ingress>);
+    const KIND: u32 = kind::TASK_STATS;
+}
+
+impl Call for GetEndpoint {
+    type Response = Vec<EndpointRow>;
+    const KIND: u32 = kind::ENDPOINT;
+}
+
+impl Call for GetEndpointBytes {
+    type Response = usize;
+    const KIND: u32 = kind::ENDPOINT_BYTES;
+}
+
+impl Call for ReloadSources {
+    type Response = Option<String>;
+    const KIND: u32 = kind::RELOAD_SOURCES;
+}
+
+impl Call for GetFunctions {
+    type Response = Vec<String>;
+    const KIND: u32 = kind::FUNCTIONS;
+}
+
+impl Call for TryOverrides {
+    type Response = Option<String>;
+    const KIND: u32 = kind::TRY_OVERRIDES;
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {

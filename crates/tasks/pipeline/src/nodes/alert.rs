@@ -13,7 +13,7 @@ mod levels;
 mod marks;
 mod operator;
 mod scope;
-mod state;
+pub(crate) mod state;
 mod suppressed;
 pub(crate) mod templates;
 #[cfg(test)]

@@ -6,7 +6,7 @@
 
 mod decision;
 mod kinds;
-mod operator;
+pub(crate) mod operator;
 
 use crate::args::Duration;
 use crate::edge::EdgeKind;

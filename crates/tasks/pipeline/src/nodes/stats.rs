@@ -20,7 +20,7 @@ use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node, NodeRes
 use crate::observation::Withheld;
 use crate::observed::Gap;
 use crate::properties;
-use crate::state::{AnyStates, States, Trailer};
+use crate::state::{AnyStates, States};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -96,14 +96,16 @@ const COUNTS_UNTIL_SILENT: u8 = 2;
 /// Number of points sent to a group. Points in batches are counted one by one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct PointCount {
-    /// Includes [`isolated::SEEN`].
-    emitted: i64,
+    pub(crate) emitted: i64,
     /// The index of the last entry with a point of the group. Only an isolated member looks at it, and resets it at each count.
     #[serde(skip)]
     entry: u64,
-    /// The counts since the last point, up to [`COUNTS_UNTIL_SILENT`]. The trailer has it.
-    #[serde(skip)]
-    counts: u8,
+    /// The counts since the last point, up to [`COUNTS_UNTIL_SILENT`].
+    #[serde(default)]
+    pub(crate) counts: u8,
+    /// An isolated member has seen the group during its isolation.
+    #[serde(default)]
+    pub(crate) is_seen: bool,
     /// As of the last count of an isolated member, the group wrote to it before the isolation.
     #[serde(skip)]
     is_local: bool,
@@ -170,15 +172,7 @@ impl Node for Stats {
 
     const TIMED: bool = true;
 
-    const TRAILER: Option<Trailer<PointCount>> = Some(Trailer {
-        write: |states| states.iter().map(|state| state.counts).collect(),
-        read: |states, bytes| {
-            for (state, counts) in states.iter_mut().zip(bytes) {
-                state.counts = *counts;
-            }
-            Ok(())
-        },
-    });
+    const IS_EXTENSIBLE: bool = true;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, inputs: &mut [Message]) -> Message {
         match &inputs[0] {
@@ -319,7 +313,7 @@ impl Stats {
     fn needs_census(&self, cx: &Cx<'_>, states: &States<PointCount>) -> bool {
         if isolated::current_isolation(self, cx).is_some() {
             // Such a group is judged only if most others are active.
-            states.iter().any(|(_, count)| count.is_local && !count.is_seen())
+            states.iter().any(|(_, count)| count.is_local && !count.is_seen)
         } else {
             states.count() == 0 && cx.has_untagged_group()
         }
@@ -354,7 +348,7 @@ impl Stats {
         // Sorted, so that the order does not depend on how the points came in.
         let mut sent: Vec<(Group, i64)> = judged
             .into_iter()
-            .map(|group| (cx.group(group), states.peek(group).map_or(0, PointCount::count)))
+            .map(|group| (cx.group(group), states.peek(group).map_or(0, |count| count.emitted)))
             .collect();
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
 

@@ -6,13 +6,15 @@
 //! `t` task · `n` task 0 node chunk · `h` task 0 node group (the trace of an alert, or a chunk of a summary) ·
 //! `r` chunk (when points of its series arrived) · `v` the observation. The crate `shard` uses `a`, `c`, `k`, `o`, `p` and `w` beside these.
 
-use super::Shard;
-use crate::group::GroupBy;
-use crate::task::{Failure, RestoredLevels, Task};
+pub(crate) use super::records::Outline;
+pub use super::records::SavedTask;
+use super::{Shard, version_5};
+use crate::task::Task;
 use model::{Name, Origin, Series, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use stored::Encoding;
 
 /// Number of series in one value.
 const CHUNK: usize = 256;
@@ -26,9 +28,6 @@ const OBSERVATION: &[u8] = b"v";
 
 /// What is added to the number of a node in the keys of its summary.
 pub(super) const FIRST_SUMMARY: u32 = 1 << 31;
-
-/// Follows the outline, where earlier releases ignore it.
-const HAS_SUMMARIES: u8 = 1;
 
 /// Receives what a save writes, in order.
 pub trait Sink {
@@ -95,14 +94,6 @@ impl SaveTracker {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Outline {
-    /// Grouping of each space in use, by its slot, and the lifetime of its groups if a script sets one.
-    spaces: Vec<Option<(GroupBy, Option<i64>)>>,
-    /// Time of the next search for expired groups.
-    sweep: Time,
-}
-
 /// A chunk of series: the origins it needs, and for each series its origin and tags.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SeriesChunk {
@@ -153,34 +144,23 @@ pub(super) fn number(key: &[u8]) -> Result<u32, Error> {
     Ok(u32::from_be_bytes(*tail))
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-pub struct SavedTask {
-    pub id: Name,
-    /// The caller of [`Shard::load`] builds the task from this.
-    pub definition: Arc<[u8]>,
-    /// Event states that its alerts found in their topics when it was started.
-    pub restored: RestoredLevels,
-    /// Set if the task has stopped working.
-    pub failed: Option<Failure>,
-}
-
 impl Shard {
     /// Writes what changed since the last save.
     pub fn save(&mut self, sink: &mut dyn Sink) {
-        self.save_changes(sink, true);
+        self.save_changes(sink, Encoding::Current, true);
     }
 
     /// Like [`Self::save`], but summaries are left for a later save unless `are_summaries_due`.
-    pub fn save_changes(&mut self, sink: &mut dyn Sink, are_summaries_due: bool) {
+    pub fn save_changes(&mut self, sink: &mut dyn Sink, encoding: Encoding, are_summaries_due: bool) {
         for prefix in std::mem::take(&mut self.saved.dropped) {
             sink.delete_prefix(prefix);
         }
 
         let used = |at: usize| self.space_users[at] > 0;
         let spaces = self.spaces.iter().enumerate().map(|(at, s)| used(at).then(|| (s.by.clone(), s.ttl)));
-        let mut outline = encode(&Outline { spaces: spaces.collect(), sweep: self.sweep });
-        outline.extend(self.arrivals.is_some().then_some(HAS_SUMMARIES));
-        sink.put(b"m".to_vec(), outline);
+        let has_summaries = self.arrivals.is_some();
+        let outline = Outline { spaces: spaces.collect(), sweep: self.sweep, has_summaries };
+        sink.put(b"m".to_vec(), version_5::encode(&outline, encoding));
 
         self.save_series(sink);
         self.ended.save(sink);
@@ -202,13 +182,17 @@ impl Shard {
                     restored: running.restored.clone(),
                     failed: running.failed.clone(),
                 };
-                sink.put(task_key(&id), encode(&saved));
+                sink.put(task_key(&id), version_5::encode(&saved, encoding));
             }
 
             for (node, states) in running.states.iter_mut().enumerate() {
                 let Some(states) = states else { continue };
                 let key = |chunk| with_number(with_number(states_prefix(&id), node as u32), chunk);
-                states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
+                let codec = version_5::ChunkCodec::of(&**states).filter(|_| encoding == Encoding::Version5);
+                states.save(&mut |chunk, bytes| {
+                    let released = codec.and_then(|codec| codec.downgrade(chunk, &bytes));
+                    sink.put(key(chunk), released.unwrap_or(bytes));
+                });
             }
 
             running.save_traces(sink);
@@ -267,15 +251,13 @@ impl Shard {
             Ok(())
         })?;
 
-        let mut outline = Outline { spaces: Vec::new(), sweep: Time::MAX };
-        let mut has_stale_summaries = false;
+        let mut outline = Outline { spaces: Vec::new(), sweep: Time::MAX, has_summaries: true };
         source.scan(b"m", &mut |key, value| {
-            let rest;
-            (outline, rest) = postcard::take_from_bytes(value).map_err(|why| broken(key, why))?;
-            has_stale_summaries = self.arrivals.is_some() && rest.first() != Some(&HAS_SUMMARIES);
+            outline = version_5::decode(value).map_err(|why| broken(key, why))?;
             Ok(())
         })?;
 
+        let has_stale_summaries = self.arrivals.is_some() && !outline.has_summaries;
         let mut stale = Vec::new();
         if has_stale_summaries {
             stale.push(ARRIVALS.to_vec());
@@ -287,7 +269,7 @@ impl Shard {
         let held = self.load_groups(source, outline)?;
         let mut tasks: Vec<SavedTask> = Vec::new();
         source.scan(b"t", &mut |key, value| {
-            tasks.push(decode(key, value)?);
+            tasks.push(version_5::decode(value).map_err(|why| broken(key, why))?);
             Ok(())
         })?;
 
@@ -378,7 +360,7 @@ impl Shard {
         source.scan(&states_prefix(&running.task.id), &mut |key, value| {
             let node = number(&key[..key.len().saturating_sub(4)])?;
             let Some(Some(states)) = running.allocate().states.get_mut(node as usize) else { return Ok(()) };
-            states.load(number(key)?, value).map_err(|why| broken(key, why))
+            version_5::load_chunk(&mut **states, number(key)?, value).map_err(|why| broken(key, why))
         })?;
 
         running.account.close(allowance);

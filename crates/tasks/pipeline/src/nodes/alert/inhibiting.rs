@@ -8,7 +8,7 @@ use crate::endpoint::EndpointRow;
 use crate::node::{Cx, LatestRequest, LiveRequest, Node};
 use crate::observed::Gap;
 use crate::reshard::Targets;
-use crate::state::{States, Trailer};
+use crate::state::States;
 use model::{Event, Time};
 
 pub(super) struct InhibitingOperator(pub Operator);
@@ -18,7 +18,7 @@ impl Node for InhibitingOperator {
 
     const TIMED: bool = true;
 
-    const TRAILER: Option<Trailer<AlertState>> = Operator::TRAILER;
+    const IS_EXTENSIBLE: bool = true;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, inputs: &mut [Message]) -> Message {
         self.0.release_inhibited(cx, states);

@@ -17,7 +17,7 @@ use super::evaluation::{Evaluation, Rules};
 use super::gaps::GapLog;
 use super::levels::determine;
 use super::marks::Marks;
-use super::state::{AlertState, Flapping, TRAILER};
+use super::state::{AlertState, Flapping};
 use super::suppressed::{Observation, Search, SuppressedPoint};
 use super::templates::{Subject, Templates};
 use super::timeline::{GAP_MAX, series_key};
@@ -33,7 +33,7 @@ use crate::observed::Gap;
 use crate::reshard::Targets;
 use crate::restored::{PublishedEvent, PublishedEvents, Resets};
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
-use crate::state::{States, Trailer};
+use crate::state::States;
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -204,7 +204,7 @@ impl Operator {
 impl Node for Operator {
     type State = AlertState;
 
-    const TRAILER: Option<Trailer<AlertState>> = Some(TRAILER);
+    const IS_EXTENSIBLE: bool = true;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<AlertState>, inputs: &mut [Message]) -> Message {
         let mut context = FeedContext::new(cx, states);

@@ -5,10 +5,10 @@ use super::delays::Clocks;
 use super::departed::{EndedGroups, RetainedState};
 use super::levels::SLOTS;
 use super::suppressed::{Search, SuppressedPoint};
-use super::timeline::{SeriesTiming, Timeline};
+use super::timeline::Timeline;
 use super::warm_up::WarmUp;
 use crate::observed::Gap;
-use crate::state::{AnyStates, States, Trailer};
+use crate::state::{AnyStates, States};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -25,7 +25,7 @@ pub(super) struct Flapping {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct AlertState {
+pub(crate) struct AlertState {
     pub level: Level,
     /// The group's earlier state has been looked up.
     pub looked_up: bool,
@@ -37,62 +37,25 @@ pub(super) struct AlertState {
     /// States of the expressions, by slot. Empty while no expression has a state.
     lambdas: Box<[lambda::State]>,
     /// State that must outlive the group.
-    pub retained: Option<Box<RetainedState>>,
+    pub(super) retained: Option<Box<RetainedState>>,
     /// State of groups that have ended. Only group 0 has it, whichever group that is.
-    pub departed: Option<Box<EndedGroups>>,
+    pub(super) departed: Option<Box<EndedGroups>>,
     #[serde(skip)]
-    pub suppressed: Option<Box<SuppressedPoint>>,
+    pub(super) suppressed: Option<Box<SuppressedPoint>>,
     #[serde(skip)]
-    pub search: std::cell::Cell<Search>,
+    pub(super) search: std::cell::Cell<Search>,
     /// The period in which this isolated member has last reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub confirmed_in: u32,
-    /// For an imported alert. It is stored in [`TRAILER`].
-    #[serde(skip)]
+    /// For an imported alert.
+    #[serde(default)]
     pub warm_up: Option<Box<WarmUp>>,
-    /// With `.for()`. It is stored in [`TRAILER`].
-    #[serde(skip)]
+    /// With `.for()`.
+    #[serde(default)]
     pub timeline: Timeline,
     #[serde(skip)]
-    pub conflict: Option<Box<Conflict>>,
+    pub(super) conflict: Option<Box<Conflict>>,
 }
-
-/// The timeline of each state of a chunk, any warm-ups with their positions, and then the series of each timeline.
-/// Earlier releases end it after the first or the second part. It is empty for most alerts.
-pub(super) const TRAILER: Trailer<AlertState> = Trailer {
-    write: |states| {
-        let warm_ups = (0..).zip(states).filter_map(|(at, state)| Some((at, state.warm_up.as_deref()?)));
-        let warm_ups: Vec<(u32, &WarmUp)> = warm_ups.collect();
-        if warm_ups.is_empty() && states.iter().all(|state| state.timeline == Timeline::default()) {
-            return Vec::new();
-        }
-
-        let timelines: Vec<&Timeline> = states.iter().map(|state| &state.timeline).collect();
-        let series: Vec<&[SeriesTiming]> =
-            states.iter().map(|state| state.timeline.series.as_slice()).collect();
-        postcard::to_vec(&(timelines, warm_ups, series)).expect("plain values always encode")
-    },
-    read: |states, bytes| {
-        let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
-        for (state, timeline) in states.iter_mut().zip(timelines) {
-            state.timeline = timeline;
-        }
-
-        let (warm_ups, rest): (Vec<(u32, WarmUp)>, _) =
-            if rest.is_empty() { (Vec::new(), rest) } else { postcard::take_from_bytes(rest)? };
-        for (at, warm_up) in warm_ups {
-            let state = states.get_mut(at as usize).ok_or("a warm-up has no state")?;
-            state.warm_up = Some(Box::new(warm_up));
-        }
-
-        let series: Vec<Vec<SeriesTiming>> =
-            if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
-        for (state, series) in states.iter_mut().zip(series) {
-            state.timeline.series = series;
-        }
-        Ok(())
-    },
-};
 
 /// An alert node's verdict on a group.
 pub(crate) enum Standing {
@@ -140,7 +103,7 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     }
 }
 
-/// The state that only some alerts need. The first two variants have the bytes of an `Option<History>`.
+/// The state that only some alerts need.
 #[derive(Debug, Default, Serialize, Deserialize)]
 enum Extra {
     #[default]
@@ -161,7 +124,7 @@ struct ExpiryState {
 }
 
 impl AlertState {
-    pub fn clocks(&self) -> Option<&Clocks> {
+    pub(super) fn clocks(&self) -> Option<&Clocks> {
         match &self.history {
             Extra::None | Extra::History(_) => None,
             Extra::Clocks(both) => Some(&both.0),
@@ -185,7 +148,7 @@ impl AlertState {
     }
 
     /// Creates the clocks if the group has none.
-    pub fn clocks_mut(&mut self, new: impl FnOnce() -> Clocks) -> &mut Clocks {
+    pub(super) fn clocks_mut(&mut self, new: impl FnOnce() -> Clocks) -> &mut Clocks {
         if let Extra::Expiring(ref mut all) = self.history {
             return all.clocks.get_or_insert_with(new);
         }
@@ -225,7 +188,7 @@ impl AlertState {
     }
 
     /// Returns the state that must outlive the group `id`.
-    pub fn retained(&mut self, id: &Name) -> &mut RetainedState {
+    pub(super) fn retained(&mut self, id: &Name) -> &mut RetainedState {
         let new =
             || Box::new(RetainedState { group: id.clone(), found: false, inhibits: false, open: false });
         self.retained.get_or_insert_with(new)
@@ -244,7 +207,7 @@ impl AlertState {
     }
 
     /// Adds an event. Returns true if the level changed.
-    pub fn add(&mut self, level: Level, flapping: Option<&Flapping>) -> bool {
+    pub(super) fn add(&mut self, level: Level, flapping: Option<&Flapping>) -> bool {
         if let Some(flapping) = flapping {
             let new = || Box::new(History::new(flapping.history));
             if matches!(self.history, Extra::None) {
@@ -298,7 +261,7 @@ impl AlertState {
     }
 
     /// Continues from a level that last triggered at `time`, and left OK at `begun`.
-    pub fn restore(&mut self, level: Level, time: Time, begun: Time, flapping: Option<&Flapping>) {
+    pub(super) fn restore(&mut self, level: Level, time: Time, begun: Time, flapping: Option<&Flapping>) {
         self.add(level, flapping);
         self.first = Some(begun);
         self.last = Some(time);

@@ -9,7 +9,7 @@ use crate::nodes::influxql::go_kind;
 use crate::pending_points::PendingPoints;
 use crate::reasons::NodeError;
 use crate::reshard::Targets;
-use crate::state::{LoadError, States, Trailer};
+use crate::state::States;
 use lambda::{Lambda, RowScope};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ pub struct Operator {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Memory {
     /// By name.
-    resources: BTreeMap<String, ResourceState>,
+    pub(crate) resources: BTreeMap<String, ResourceState>,
     /// Only of lambdas with stateful functions, by the id of the group.
     lambdas: BTreeMap<String, lambda::State>,
 }
@@ -57,7 +57,7 @@ struct PendingCall {
 
 /// The state of a resource.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct ResourceState {
+pub(crate) struct ResourceState {
     /// The number of replicas, and when it was read.
     count: Option<(i64, Time)>,
     history: History,
@@ -66,9 +66,9 @@ struct ResourceState {
     waiting: VecDeque<PendingPoints>,
     /// When the last call failed.
     failed: Option<Time>,
-    /// Somebody else has set it to 0, so it is left alone until it has replicas again. Stored in the trailer.
-    #[serde(skip)]
-    is_paused: bool,
+    /// Somebody else has set it to 0, so it is left alone until it has replicas again.
+    #[serde(default)]
+    pub(crate) is_paused: bool,
 }
 
 impl Memory {
@@ -88,25 +88,6 @@ impl Memory {
             ..ResourceState::default()
         });
     }
-
-    fn paused(&self) -> Vec<&str> {
-        self.resources.iter().filter(|(_, known)| known.is_paused).map(|(name, _)| name.as_str()).collect()
-    }
-}
-
-fn write_trailer(states: &[&Memory]) -> Vec<u8> {
-    let paused: Vec<_> = states.iter().map(|memory| memory.paused()).collect();
-    postcard::to_vec(&paused).expect("lists of names")
-}
-
-fn read_trailer(states: &mut [Memory], bytes: &[u8]) -> Result<(), LoadError> {
-    let paused: Vec<Vec<String>> = postcard::from_bytes(bytes)?;
-    for (memory, names) in states.iter_mut().zip(paused) {
-        for name in names {
-            memory.resources.entry(name).or_default().is_paused = true;
-        }
-    }
-    Ok(())
 }
 
 impl ResourceState {
@@ -134,7 +115,7 @@ impl Node for Operator {
 
     const BY_GROUP: bool = false;
 
-    const TRAILER: Option<Trailer<Memory>> = Some(Trailer { write: write_trailer, read: read_trailer });
+    const IS_EXTENSIBLE: bool = true;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
         match std::mem::take(&mut inputs[0]) {

@@ -8,7 +8,7 @@ use crate::node::needs::PastRuns;
 use crate::node::{Cx, Influx, Node, NodeResponse, Request};
 use crate::observed::Gap;
 use crate::reasons::NodeError;
-use crate::state::{States, Trailer};
+use crate::state::States;
 use jiff::tz::TimeZone;
 use model::{Field, Origin, OriginColumn, Rows, TagColumn, Time};
 use serde::{Deserialize, Serialize};
@@ -47,8 +47,7 @@ pub struct Runs {
     next: Option<Time>,
     /// Those that wait for their responses, in order.
     asked: VecDeque<Run>,
-    /// The trailer has it.
-    #[serde(skip)]
+    #[serde(default)]
     pub(crate) progress: Progress,
 }
 
@@ -154,18 +153,7 @@ impl<Q: QueryTemplate> Node for Runner<Q> {
 
     const TIMED: bool = true;
 
-    const TRAILER: Option<Trailer<Runs>> = Some(Trailer {
-        write: |states| {
-            let progress = states.first().map_or_default(|runs| runs.progress);
-            postcard::to_vec(&progress).expect("plain values always encode")
-        },
-        read: |states, bytes| {
-            if let Some(runs) = states.first_mut() {
-                runs.progress = postcard::from_bytes(bytes)?;
-            }
-            Ok(())
-        },
-    });
+    const IS_EXTENSIBLE: bool = true;
 
     fn feed(&self, _cx: &mut Cx<'_>, _states: &mut States<Runs>, _inputs: &mut [Message]) -> Message {
         Message::None

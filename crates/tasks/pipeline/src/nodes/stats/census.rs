@@ -60,7 +60,7 @@ impl Census {
 /// The part of one shard.
 pub(super) fn row(states: &States<PointCount>, shard: u32) -> EndpointRow {
     let local = || states.iter().filter(|(_, count)| count.is_local);
-    let active = local().filter(|(_, count)| count.is_seen() && count.is_reporting());
+    let active = local().filter(|(_, count)| count.is_seen && count.is_reporting());
     let counts = [shard as usize, states.iter().count(), local().count(), active.count()];
 
     let row = Row {

@@ -7,23 +7,9 @@ use crate::state::States;
 use model::TagSet;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Marks the count of a group that was seen during the isolation, so that checkpoints keep that in their released format. It
-/// is far above any count, and leaves it exact as a float.
-pub(super) const SEEN: i64 = 1 << 52;
-
 impl PointCount {
-    pub(super) fn count(&self) -> i64 {
-        self.emitted & !SEEN
-    }
-
-    pub(super) fn is_seen(&self) -> bool {
-        self.emitted & SEEN != 0
-    }
-
     pub(super) fn note_seen(&mut self, first_isolated: u64) {
-        if self.entry >= first_isolated {
-            self.emitted |= SEEN;
-        }
+        self.is_seen |= self.entry >= first_isolated;
     }
 }
 
@@ -55,8 +41,8 @@ pub(super) fn judged(
     let Some((isolation, first)) = current_isolation(stats, cx) else {
         // A cluster that was recovered from an isolated member has its marks.
         for &group in &groups {
-            if states.peek(group).is_some_and(PointCount::is_seen) {
-                states.get(group).emitted &= !SEEN;
+            if states.peek(group).is_some_and(|count| count.is_seen) {
+                states.get(group).is_seen = false;
             }
         }
         return Some(groups);
@@ -73,7 +59,7 @@ pub(super) fn judged(
         let sent = states.get(*group);
         sent.note_seen(first);
         sent.entry = 0;
-        sent.is_seen() || (most_are_active && local.contains(group))
+        sent.is_seen || (most_are_active && local.contains(group))
     });
     (!groups.is_empty()).then_some(groups)
 }

@@ -63,7 +63,9 @@ impl Fixture {
             self.now += SECOND;
             self.index += 1;
             self.shard.tick(self.index, self.now, None, &mut effects);
+            self.assert_cached_ticks_are_current();
             self.respond(database, &mut effects);
+            self.assert_cached_ticks_are_current();
 
             self.shard.save(&mut self.store);
             self.shard = empty(self.shard.lifetimes);
@@ -73,6 +75,13 @@ impl Fixture {
 
         assert_eq!(self.shard.failures().next(), None);
         effects.events.iter().map(|event| format!("{} {:?}", event.state.id, event.state.level)).collect()
+    }
+
+    /// This also fills the cache, so that the next change must clear it.
+    fn assert_cached_ticks_are_current(&self) {
+        for slot in self.shard.tasks.timed() {
+            assert_eq!(self.shard.tasks.due(slot), self.shard.tasks[slot].due());
+        }
     }
 
     fn respond(&mut self, database: Database<'_>, effects: &mut Effects) {
