@@ -36,8 +36,9 @@ impl AlertingRule<'_> {
 
         let mut candidates = self.candidates(&expanded.alerts);
         if !candidates.is_empty() {
-            self.apply_known_doubts(&mut candidates, &queried, &expanded).await;
-            self.confirm(&mut candidates, &queried, &expanded.alerts).await;
+            // These rare steps are boxed, so that the future of the usual path stays small.
+            Box::pin(self.apply_known_doubts(&mut candidates, &queried, &expanded)).await;
+            Box::pin(self.confirm(&mut candidates, &queried, &expanded.alerts)).await;
         }
 
         let Queried { mut assessment, deadline, .. } = queried;

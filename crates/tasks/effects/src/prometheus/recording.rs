@@ -70,7 +70,7 @@ impl<'a> Recorder<'a> {
         let was_incomplete = earlier.is_some_and(|earlier| !earlier.unwritten.is_empty());
         let mut doubts = Vec::new();
         if was_incomplete || !lacking.is_empty() {
-            doubts = inputs::doubts(self.context, rule, group, queried.deadline).await;
+            doubts = Box::pin(inputs::doubts(self.context, rule, group, queried.deadline)).await;
         }
 
         let held = self.hold(&lacking, rule, previous, &queried, &doubts).await;
@@ -122,7 +122,9 @@ impl<'a> Recorder<'a> {
             candidates.push(candidate);
         }
 
-        confirm(self.context, rule, previous, queried, candidates.iter_mut().collect()).await;
+        if !candidates.is_empty() {
+            Box::pin(confirm(self.context, rule, previous, queried, candidates.iter_mut().collect())).await;
+        }
         holds(candidates)
     }
 

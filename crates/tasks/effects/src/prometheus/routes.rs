@@ -5,6 +5,7 @@
 use super::client::StoreClient;
 use crate::clusters::response_budget;
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use http_client::root_cause;
 use limits::budget::Reservation;
@@ -174,10 +175,13 @@ impl Routes {
         let mut first_fault: Option<Fault> = None;
 
         while let Some(route) = routes.pop_front() {
-            let sent = tokio::select! {
-                sent = self.send(route, request) => sent,
-                () = self.outdone(route, &routes), if !routes.is_empty() => {
-                    Err(Fault::of_store("the store does not respond"))
+            let mut sending = pin!(self.send(route, request));
+            let sent = if routes.is_empty() {
+                sending.await
+            } else {
+                tokio::select! {
+                    sent = &mut sending => sent,
+                    () = self.outdone(route, &routes) => Err(Fault::of_store("the store does not respond")),
                 }
             };
 
@@ -350,9 +354,12 @@ impl Routes {
     }
 
     /// Gives some work the store's timeout.
-    pub async fn in_time<T>(&self, work: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
+    pub fn in_time<T>(
+        &self,
+        work: impl Future<Output = Result<T, Fault>>,
+    ) -> impl Future<Output = Result<T, Fault>> {
         let timed_out = |_| Fault::of_store(format!("the store has not responded within {:?}", self.timeout));
-        timeout(self.timeout, work).await.map_err(timed_out)?
+        timeout(self.timeout, work).map(move |result| result.map_err(timed_out)?)
     }
 }
 

@@ -15,6 +15,7 @@ use prometheus_rules::{Group, Sample};
 use reqwest::{StatusCode, Url};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -161,7 +162,8 @@ impl Store {
     /// Asks for a complete result first, because a Thanos without stores otherwise returns an empty one. If that fails, any
     /// series that a second attempt returns still count.
     pub(super) async fn evaluate(&self, query: &RuleQuery<'_>) -> Result<Answer, Fault> {
-        let attempts = async {
+        // Pinned here, because moving this large future would cost each query.
+        let attempts = pin!(async {
             let (fault, status) = match self.instant(query, query.accepts_partial).await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
@@ -177,7 +179,7 @@ impl Store {
                 Ok(answer) if !answer.samples.is_empty() => Ok(Answer { warning: Some(fault.why), ..answer }),
                 _ => Err(fault),
             }
-        };
+        });
 
         let mut answer = self.routes.in_time(attempts).await?;
         answer.warning.take_if(|_| query.accepts_partial);

@@ -11,7 +11,7 @@ use crate::reasons::NodeError;
 use crate::rule_state::evaluation::{Part, ResultAlert, RuleResult};
 use crate::rule_state::status::{AlertState, GroupStatus, RuleStatus, TrackedAlert};
 use crate::state::States;
-use model::units::MILLISECOND;
+use model::units::{MILLISECOND, SECOND};
 use model::{TagSet, Time};
 use prometheus_rules::Rules;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,10 @@ use std::sync::Arc;
 /// Indexes of the counters.
 const EVALUATIONS: usize = 0;
 const MISSED: usize = 1;
+
+/// Groups start on whole seconds, so that many share a tick, a flush of the log and the wake-ups of threads. A short interval has
+/// this many starting times instead.
+const STARTS_MIN: i64 = 10;
 
 pub(super) struct Source {
     rules: Arc<Rules>,
@@ -44,7 +48,8 @@ impl Source {
     fn slot_after(&self, task: &str, time: Time) -> Time {
         let interval = self.rules.interval();
         let offset = xxhash_rust::xxh3::xxh3_64(task.as_bytes()) % interval.unsigned_abs();
-        let offset = offset as i64 / MILLISECOND * MILLISECOND;
+        let step = (interval / STARTS_MIN).clamp(MILLISECOND, SECOND) / MILLISECOND * MILLISECOND;
+        let offset = offset as i64 / step * step;
 
         let since_slot = time.saturating_sub(offset).rem_euclid(interval);
         time.saturating_sub(since_slot).saturating_add(interval)
