@@ -27,7 +27,6 @@ impl fmt::Display for DeliveryId {
     }
 }
 
-/// Stored by number: new reasons go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DropReason {
     /// The receiver refused it, or the handler cannot work as it is defined.

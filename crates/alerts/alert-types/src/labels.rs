@@ -2,6 +2,7 @@
 
 use crate::DefinitionError;
 use crate::pattern::Pattern;
+pub use crate::pattern::TOO_LARGE;
 use model::{Event, Level, TagSet};
 use std::borrow::Cow;
 
@@ -72,13 +73,22 @@ enum Test {
     Pattern(Pattern),
 }
 
+fn invalid_matcher(text: &str, why: &str) -> DefinitionError {
+    DefinitionError::Silence(format!("invalid matcher {}: {why}", tick::quote(text)))
+}
+
 impl Matcher {
     /// Reads `NAME=VALUE`, `NAME!=VALUE`, `NAME=~PATTERN` or `NAME!~PATTERN`. The name is `topic`, `id`, `level` or a
     /// tag; `tag:level` is the tag `level`, and `label:level` is that tag if the alert has it and otherwise its level.
     /// The value may be in double quotes, with `\\`, `\"` and `\n` in it.
     pub fn parse(text: &str) -> Result<Matcher, DefinitionError> {
-        let wrong =
-            |why: &str| DefinitionError::Silence(format!("invalid matcher {}: {why}", tick::quote(text)));
+        let matcher = Matcher::parse_committed(text)?;
+        if matcher.is_too_large() { Err(invalid_matcher(text, TOO_LARGE)) } else { Ok(matcher) }
+    }
+
+    /// Like [`Self::parse`], but accepts a pattern that [is too large](Self::is_too_large) for a new matcher.
+    pub fn parse_committed(text: &str) -> Result<Matcher, DefinitionError> {
+        let wrong = |why: &str| invalid_matcher(text, why);
         if text.len() > MATCHER_BYTES_MAX {
             return Err(DefinitionError::Silence(format!(
                 "a matcher is longer than {MATCHER_BYTES_MAX} bytes: use a shorter one"
@@ -106,9 +116,9 @@ impl Matcher {
 
         let is_long = text.len() > VERSION_3_MATCHER_BYTES_MAX;
         if let Some(reserved) = name.strip_prefix(LABEL_PREFIX).filter(|name| RESERVED.contains(name)) {
-            let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
+            let of_tag = Matcher::parse_committed(&format!("tag:{reserved}{rest}"))?;
             // Only a value that is not a level can fail here. No level equals it.
-            let fallback = Matcher::parse(&format!("{reserved}{rest}"))
+            let fallback = Matcher::parse_committed(&format!("{reserved}{rest}"))
                 .ok()
                 .filter(|fallback| of_tag.exceeds_version_3 || !fallback.exceeds_version_3)
                 .unwrap_or_else(|| Matcher { label: Label::Level, ..of_tag.clone() });
@@ -174,6 +184,10 @@ impl Matcher {
     pub fn alertmanager_parts(&self) -> (Cow<'_, str>, &str, bool, bool) {
         let (name, value, is_pattern, negated) = self.parts();
         (self.fallback.as_ref().map_or(name, |fallback| fallback.parts().0), value, is_pattern, negated)
+    }
+
+    pub fn is_too_large(&self) -> bool {
+        matches!(&self.test, Test::Pattern(pattern) if pattern.is_too_large())
     }
 
     /// Bytes of the compiled patterns.

@@ -31,7 +31,6 @@ pub struct Note {
     pub fact: Fact,
 }
 
-/// Stored by number: new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact {
     /// A route leads to this receiver. The durations are its `group_wait` and `group_interval`.
@@ -66,7 +65,7 @@ pub enum Fact {
     Ended(Ending),
 }
 
-/// A hold with the details that may be gone when somebody reads it. Stored by number: new variants go to the end.
+/// A hold with the details that may be gone when somebody reads it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldReason {
     Silenced {
@@ -87,7 +86,6 @@ pub enum HoldReason {
     Stopped,
 }
 
-/// Stored by number: new variants go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ending {
     /// The alert's source has stopped reporting it.

@@ -17,6 +17,11 @@ const DETERMINIZE_BYTES_MAX: usize = 256 << 10;
 
 const NFA_BYTES_MAX: usize = 1 << 20;
 
+/// Another release of the library builds other sizes, and must still compile a pattern that the cluster has committed.
+const COMMITTED_NFA_BYTES_MAX: usize = 2 * NFA_BYTES_MAX;
+
+pub const TOO_LARGE: &str = "the pattern is too large: it compiles to more than 1 MiB; use a simpler one";
+
 /// Characters that a list of literal values does not have.
 const SPECIAL: [char; 13] = ['\\', '.', '+', '*', '?', '(', ')', '[', ']', '{', '}', '^', '$'];
 
@@ -34,17 +39,23 @@ enum Engine {
     Literals,
     Dfa(Arc<sparse::DFA<Vec<u8>>>),
     /// Slower, for patterns whose DFA is too large.
-    Nfa(Arc<PikeVM>),
+    Nfa {
+        vm: Arc<PikeVM>,
+        is_too_large: bool,
+    },
 }
 
 impl Pattern {
+    /// For a new pattern, the caller also checks [`Self::is_too_large`].
     pub fn compile(text: &str, ignores_case: bool) -> Result<Pattern, String> {
         let translated = tick::re2::translated(text).map_err(|error| error.to_string())?;
         let engine = if text.contains(SPECIAL) {
             let whole = format!("(?:{translated})$");
             let syntax = syntax::Config::new().case_insensitive(ignores_case);
-            let engine = dfa(&whole, syntax).or_else(|| nfa(&whole, syntax));
-            engine.ok_or("the pattern is too large: it compiles to more than 1 MiB; use a simpler one")?
+            dfa(&whole, syntax)
+                .or_else(|| nfa(&whole, syntax, NFA_BYTES_MAX))
+                .or_else(|| nfa(&whole, syntax, COMMITTED_NFA_BYTES_MAX))
+                .ok_or(TOO_LARGE)?
         } else {
             Engine::Literals
         };
@@ -60,19 +71,23 @@ impl Pattern {
         match &self.engine {
             Engine::Literals => 0,
             Engine::Dfa(dfa) => size_of_val(&**dfa) + dfa.memory_usage(),
-            Engine::Nfa(vm) => vm.get_nfa().memory_usage(),
+            Engine::Nfa { vm, .. } => vm.get_nfa().memory_usage(),
         }
     }
 
     pub fn exceeds_version_3(&self) -> bool {
-        matches!(self.engine, Engine::Nfa(_))
+        matches!(self.engine, Engine::Nfa { .. })
+    }
+
+    pub fn is_too_large(&self) -> bool {
+        matches!(self.engine, Engine::Nfa { is_too_large: true, .. })
     }
 
     pub fn matches(&self, value: &str) -> bool {
         let input = Input::new(value).anchored(Anchored::Yes);
         match &self.engine {
             Engine::Dfa(dfa) => matches!(dfa.try_search_fwd(&input), Ok(Some(_))),
-            Engine::Nfa(vm) => vm.is_match(&mut vm.create_cache(), input),
+            Engine::Nfa { vm, .. } => vm.is_match(&mut vm.create_cache(), input),
             Engine::Literals if self.ignores_case => {
                 self.text.split('|').any(|literal| literal.eq_ignore_ascii_case(value))
             }
@@ -98,10 +113,11 @@ fn dfa(pattern: &str, syntax: syntax::Config) -> Option<Engine> {
 }
 
 /// `None` if it would be too large.
-fn nfa(pattern: &str, syntax: syntax::Config) -> Option<Engine> {
+fn nfa(pattern: &str, syntax: syntax::Config, bytes_max: usize) -> Option<Engine> {
     let limits =
-        thompson::Config::new().nfa_size_limit(Some(NFA_BYTES_MAX)).which_captures(WhichCaptures::Implicit);
-    Some(Engine::Nfa(Arc::new(PikeVM::builder().syntax(syntax).thompson(limits).build(pattern).ok()?)))
+        thompson::Config::new().nfa_size_limit(Some(bytes_max)).which_captures(WhichCaptures::Implicit);
+    let vm = PikeVM::builder().syntax(syntax).thompson(limits).build(pattern).ok()?;
+    Some(Engine::Nfa { vm: Arc::new(vm), is_too_large: bytes_max > NFA_BYTES_MAX })
 }
 
 #[cfg(test)]

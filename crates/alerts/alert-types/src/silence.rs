@@ -6,6 +6,7 @@ pub use zone::Zone;
 
 use crate::labels::{Labels, Matcher};
 use crate::{DefinitionError, Table};
+use model::units::DAY;
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -25,9 +26,7 @@ const UNREADABLE_MAX: usize = 10;
 const MATCHED_MAX: usize = 100_000;
 
 /// Expired silences stay visible for 5 days.
-const EXPIRED_KEPT: i64 = 5 * 24 * 3600 * 1_000_000_000;
-
-pub const DAY: i64 = 24 * 3600 * 1_000_000_000;
+const EXPIRED_KEPT: i64 = 5 * DAY;
 
 pub const MATCHERS_MAX: usize = 100;
 const AUTHOR_BYTES_MAX: usize = 200;
@@ -146,17 +145,37 @@ impl SilenceSpec {
     }
 }
 
+/// The size of a silence's compiled matchers depends on the release of a library. One member therefore measures it, and the command
+/// and the record carry the result, so that all members and every replay agree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum MatcherSize {
+    /// Each member measures and checks the matchers itself, as in cluster version 5.
+    #[default]
+    Unmeasured,
+    Bytes(usize),
+    /// The silence is from an earlier release, and has been refused since. It matches nothing.
+    Unusable,
+}
+
 /// A silence with its compiled matchers.
 #[derive(Clone, Debug)]
 pub struct Silence {
     pub spec: SilenceSpec,
+    /// Empty if the silence is [unusable](MatcherSize::Unusable).
     matchers: Vec<Matcher>,
+    /// What the matchers count against [`MATCHER_BYTES_MAX`].
+    matcher_bytes: usize,
     /// False for a silence from before cluster version 4, which must match what it matched then.
     pub sees_derived_labels: bool,
 }
 
 impl Silence {
     pub fn new(spec: SilenceSpec) -> Result<Silence, DefinitionError> {
+        Silence::with_size(spec, MatcherSize::Unmeasured)
+    }
+
+    /// Accepts the size that the member which proposed the silence has measured.
+    pub fn with_size(spec: SilenceSpec, size: MatcherSize) -> Result<Silence, DefinitionError> {
         let wrong = |text: &str| Err(DefinitionError::Silence(text.to_owned()));
         crate::check_handler_id(&spec.id).map_err(|_| {
             DefinitionError::Silence(
@@ -184,7 +203,8 @@ impl Silence {
             return wrong("a silence with a time zone must repeat after whole days, such as 1d or 1w");
         }
 
-        let matchers = spec.matchers.iter().map(|text| Matcher::parse(text));
+        let parse = if size == MatcherSize::Unmeasured { Matcher::parse } else { Matcher::parse_committed };
+        let matchers = spec.matchers.iter().map(|text| parse(text));
         let matchers = matchers.collect::<Result<Vec<Matcher>, DefinitionError>>()?;
 
         // Otherwise a mistyped tag would silence everything.
@@ -194,7 +214,15 @@ impl Silence {
             );
         }
 
-        Ok(Silence { spec, matchers, sees_derived_labels: true })
+        let matcher_bytes = match size {
+            MatcherSize::Bytes(bytes) => bytes,
+            MatcherSize::Unmeasured | MatcherSize::Unusable => measure(&spec, &matchers),
+        };
+        Ok(Silence { spec, matchers, matcher_bytes, sees_derived_labels: true })
+    }
+
+    pub fn matcher_size(&self) -> MatcherSize {
+        if self.matchers.is_empty() { MatcherSize::Unusable } else { MatcherSize::Bytes(self.matcher_bytes) }
     }
 
     fn has_version_3_matchers(&self) -> bool {
@@ -206,16 +234,16 @@ impl Silence {
         &self.matchers
     }
 
-    fn matcher_bytes(&self) -> usize {
-        let sources = self.spec.matchers.iter().map(String::len);
-        sources.chain(self.matchers.iter().map(Matcher::pattern_bytes)).sum()
-    }
-
     pub fn matches(&self, labels: &Labels<'_>) -> bool {
         let labels =
             if self.sees_derived_labels { labels } else { &Labels { task: "", severity: "", ..*labels } };
         !self.matchers.is_empty() && self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
+}
+
+fn measure(spec: &SilenceSpec, matchers: &[Matcher]) -> usize {
+    let sources = spec.matchers.iter().map(String::len);
+    sources.chain(matchers.iter().map(Matcher::pattern_bytes)).sum()
 }
 
 #[derive(Clone, Debug, Default)]
@@ -289,29 +317,29 @@ impl Silences {
 
     pub fn put(&mut self, silence: Silence) {
         self.remove(&silence.spec.id);
-        self.matcher_bytes += silence.matcher_bytes();
+        self.matcher_bytes += silence.matcher_bytes;
         self.by_id.insert(silence.spec.id.clone(), Arc::new(silence));
     }
 
     /// Puts a silence that was accepted before, perhaps by another version. One that is refused now matches nothing, and so
     /// does one without capacity for its patterns.
-    pub fn load(&mut self, spec: SilenceSpec, sees_derived_labels: bool) {
-        let inert = Silence { spec, matchers: Vec::new(), sees_derived_labels };
-        if self.unreadable >= UNREADABLE_MAX {
+    pub fn load(&mut self, spec: SilenceSpec, sees_derived_labels: bool, size: MatcherSize) {
+        let matcher_bytes = measure(&spec, &[]);
+        let inert = Silence { spec, matchers: Vec::new(), matcher_bytes, sees_derived_labels };
+        if size == MatcherSize::Unusable || self.unreadable >= UNREADABLE_MAX {
             return self.put(inert);
         }
 
-        match Silence::new(inert.spec.clone()) {
-            Ok(silence)
-                if (sees_derived_labels || silence.has_version_3_matchers())
-                    && self.check_capacity(&silence).is_ok() =>
-            {
-                self.put(Silence { sees_derived_labels, ..silence })
-            }
-            _ => {
-                self.unreadable += 1;
-                self.put(inert);
-            }
+        let is_usable = |silence: &Silence| {
+            size != MatcherSize::Unmeasured
+                || (sees_derived_labels || silence.has_version_3_matchers())
+                    && self.check_capacity(silence).is_ok()
+        };
+        if let Some(silence) = Silence::with_size(inert.spec.clone(), size).ok().filter(is_usable) {
+            self.put(Silence { sees_derived_labels, ..silence });
+        } else {
+            self.unreadable += 1;
+            self.put(inert);
         }
     }
 
@@ -326,7 +354,7 @@ impl Silences {
     pub fn remove(&mut self, id: &str) {
         self.matched = MatchCache::default();
         if let Some(silence) = self.by_id.remove(id) {
-            self.matcher_bytes -= silence.matcher_bytes();
+            self.matcher_bytes -= silence.matcher_bytes;
         }
     }
 
@@ -382,8 +410,8 @@ impl Silences {
             )));
         }
 
-        let others = self.matcher_bytes - replaced.map_or(0, |silence| silence.matcher_bytes());
-        if others + another.matcher_bytes() > MATCHER_BYTES_MAX {
+        let others = self.matcher_bytes - replaced.map_or(0, |silence| silence.matcher_bytes);
+        if others + another.matcher_bytes > MATCHER_BYTES_MAX {
             return Err(DefinitionError::Silence(
                 "the matchers of all silences are too large together: end some silences, or list values, such as host=~db1|db2"
                     .into(),
@@ -480,7 +508,7 @@ pub(crate) mod tests {
         }
 
         let mut silences = Silences::default();
-        silences.load(spec("s", &["a"], 1, 3), true);
+        silences.load(spec("s", &["a"], 1, 3), true, MatcherSize::Unmeasured);
         let no_tags = TagSet::empty();
         let labels = Labels::new("t", "e", Level::Ok, &no_tags);
         assert_eq!(silences.covering(&labels, 2), None, "one that cannot be read silences nothing");
@@ -525,7 +553,7 @@ pub(crate) mod tests {
         assert!(silences.matcher_bytes <= MATCHER_BYTES_MAX);
         assert!(silences.check_capacity(&large(0)).is_ok(), "it is replaced");
 
-        silences.load(next.spec.clone(), true);
+        silences.load(next.spec.clone(), true, MatcherSize::Unmeasured);
         assert_eq!(silences.get(&format!("s{number:04}")).map(|silence| silence.matchers.len()), Some(0));
 
         silences.remove(&format!("s{number:04}"));
@@ -550,5 +578,17 @@ pub(crate) mod tests {
             let other = Labels { level: Level::Ok, id: "other", ..labels };
             assert_eq!(silences.covering(&other, 10).map(|(_, end)| end), expected);
         }
+    }
+
+    #[test]
+    fn a_measured_silence_is_accepted_and_counted_as_its_proposer_found() {
+        let repeated = |count: usize| spec("s", &[&format!(r"host=~\pL{{{count}}}")], 0, 10);
+        let too_large = (20..200).step_by(20).map(repeated).find(|spec| Silence::new(spec.clone()).is_err());
+        let too_large = too_large.expect("a pattern exceeds the limit");
+
+        let mut silences = Silences::default();
+        silences.load(too_large, true, MatcherSize::Bytes(MATCHER_BYTES_MAX));
+        assert_eq!(silences.get("s").expect("loaded").matcher_size(), MatcherSize::Bytes(MATCHER_BYTES_MAX));
+        assert!(silences.check_capacity(&Silence::new(spec("t", &["a=b"], 0, 10)).expect("valid")).is_err());
     }
 }

@@ -2,11 +2,12 @@
 
 use crate::Alerting;
 use alert_types::{DropReason, LostDelivery, ReceiverKind};
+use model::units::MINUTE;
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
 /// For how long a receiver counts as failing after it has lost a notification: 15 minutes.
-const LOSS_WINDOW: Time = 15 * 60 * 1_000_000_000;
+const LOSS_WINDOW: Time = 15 * MINUTE;
 
 /// Begins the ID of the built-in alert about a receiver.
 const RECEIVER_FAILING: &str = "receiver-failing:";

@@ -13,6 +13,7 @@ use crate::results::{Content, Outcome};
 use crate::subscription::DeliveryMode;
 use crate::{Alert, Alerting, Hold};
 use alert_types::EventKey;
+use model::units::MINUTE;
 use model::{Event, Level, Name, Time};
 use routing::Notification;
 use std::borrow::Cow;
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A time that is further ahead comes from a wrong clock, and delays nothing.
-const SKEW_MAX: Time = 60_000_000_000;
+const SKEW_MAX: Time = MINUTE;
 
 /// The events that the latest points of firing alerts would cause, by task and alert ID. They are not
 /// replicated.

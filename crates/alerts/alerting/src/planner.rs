@@ -17,6 +17,7 @@ use agenda::{Agenda, Trigger, Watch};
 use alert_types::{Delivery, DeliveryId, DropReason};
 use holds::UnreportedHolds;
 use model::Time;
+use model::units::MINUTE;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Groups that one run plans, so that it does not keep commands from being applied.
@@ -27,7 +28,7 @@ const PLANNED_MAX: usize = 1000;
 const DEFERRAL_PER_ALERT: Time = 100_000;
 
 /// A routed alert that is younger is sent with the values of its event, so that a storm asks nothing of the shards.
-const VALUES_AGE_MAX: Time = 60_000_000_000;
+const VALUES_AGE_MAX: Time = MINUTE;
 /// Due whatever the clock says.
 const IMMEDIATELY: Time = Time::MIN;
 

@@ -411,7 +411,9 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     let mut member = Restarting::default();
     member.define("t", handler("h")).expect("valid");
     let silence = |end| common::silence("host=x", 0, end);
-    member.apply(Command::PutSilence { silence: silence(1000), now: 0 }).expect("valid");
+    member
+        .apply(Command::PutSilence { silence: silence(1000), size: Default::default(), now: 0 })
+        .expect("valid");
     let made = member.publish(at(1, &["t"], Level::Critical));
     assert_eq!((made.deliveries.len(), member.catalog().deliveries().count()), (0, 0));
     assert_eq!(made.decisions[0].topics[0].handlers[0].1, Verdict::Suppressed);
@@ -423,20 +425,24 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     };
     assert_eq!(notified(&member), []);
     // A shorter silence counts immediately.
-    member.apply(Command::PutSilence { silence: silence(200), now: 150 }).expect("valid");
+    member
+        .apply(Command::PutSilence { silence: silence(200), size: Default::default(), now: 150 })
+        .expect("valid");
     assert_eq!(member.notify(199), []);
     let sent = member.notify(200);
     assert_eq!((sent.len(), sent[0].previous_level, sent[0].event.data.len()), (1, Level::Ok, 1));
     assert_eq!(notified(&member), [("t".into(), "h".into())]);
     assert_eq!(member.notify(300).len(), 0, "once");
 
-    member.apply(Command::PutSilence { silence: silence(1000), now: 0 }).expect("valid");
+    member
+        .apply(Command::PutSilence { silence: silence(1000), size: Default::default(), now: 0 })
+        .expect("valid");
     member.publish(at(2, &["t"], Level::Warning));
     member.apply(Command::EndSilence { id: "s".into(), now: 500 }).expect("never refused");
     assert_eq!(member.notify(500)[0].previous_level, Level::Critical);
     let broken = SilenceSpec { matchers: vec![], ..silence(1) };
     assert_matches!(
-        member.apply(Command::PutSilence { silence: broken, now: 0 }),
+        member.apply(Command::PutSilence { silence: broken, size: Default::default(), now: 0 }),
         Err(Rejection::Alerting(Error::Invalid(_)))
     );
 }
@@ -603,7 +609,7 @@ fn the_time_of_an_escalation_restarts_after_a_silence() {
         member.publish(at(1, &["a"], Level::Critical));
 
         let silence = SilenceSpec { start, ..common::silence("topic=a", 0, end) };
-        member.apply(Command::PutSilence { silence, now: start }).expect("valid");
+        member.apply(Command::PutSilence { silence, size: Default::default(), now: start }).expect("valid");
         let escalated = |member: &mut Restarting, now| member.notify(now).len();
         for now in not_yet {
             assert_eq!(escalated(&mut member, now), 0, "{start} {end} {now}");

@@ -166,7 +166,9 @@ fn only_recovered_alerts_are_evicted() {
 #[test]
 fn an_alert_that_was_silenced_while_unlisted_is_sent_once_it_is_listed() {
     let mut member = flooded();
-    member.apply(&Command::PutSilence { silence: silence("host=x", 0, 50), now: 0 }).unwrap();
+    member
+        .apply(&Command::PutSilence { silence: silence("host=x", 0, 50), size: Default::default(), now: 0 })
+        .unwrap();
     assert_eq!(report(&mut member, "flood", "silenced", Ok, Critical), []);
     limit(&mut member, 2 * BYTES_MAX);
     relist(&mut member, "silenced", u64::MAX);

@@ -98,7 +98,11 @@ impl Story {
 
     fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {
         let now = self.now;
-        self.apply(Command::PutSilence { silence: silence(matcher, now, now + seconds * SECOND), now })
+        self.apply(Command::PutSilence {
+            silence: silence(matcher, now, now + seconds * SECOND),
+            size: Default::default(),
+            now,
+        })
     }
 
     /// A rejoining member reports an event of the alert that is one second later.

@@ -132,7 +132,7 @@ fn with_definition(is_converted: bool, command: &Command) -> Member {
     let facts = member.catalog.alerting_mut();
     match command {
         Command::PutSilence { silence, .. } if is_converted => {
-            facts.holds.silences.load(silence.clone(), false)
+            facts.holds.silences.load(silence.clone(), false, Default::default())
         }
         Command::SetRoutes { json: Some(json), .. } if is_converted => {
             facts.install_tree(Some(Tree::new(compile_routes(json), false)));
@@ -165,7 +165,7 @@ fn new_silences_see_the_labels_of_notifications_and_stored_ones_match_as_before(
     ] {
         let mut silence = silence(matcher, 0, 1000);
         silence.matchers.push("host=x".into());
-        let command = Command::PutSilence { silence, now: 0 };
+        let command = Command::PutSilence { silence, size: Default::default(), now: 0 };
         let is_held = |is_converted| {
             with_definition(is_converted, &command).catalog.alerting().explain("e", 10)[0].hold.is_some()
         };

@@ -14,7 +14,6 @@ const TEXT_BYTES_MAX: usize = 300;
 /// The error of a request whose only purpose is its side effect.
 pub const REFUSAL: &str = "nothing is sent during the trial; see kapacitorctl trial show";
 
-/// Sent between members by number: new kinds go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SideEffectKind {
     Notification,

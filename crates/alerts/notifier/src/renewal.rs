@@ -5,6 +5,7 @@ use member::calls::{Call, kind};
 use member::host::Host;
 use member::leases::Report;
 use member::membership::Membership;
+use model::units::{MINUTE, SECOND};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -15,10 +16,10 @@ const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How far from its own time a sender puts an end, in nanoseconds. Prometheus reports an alert for four of its intervals, and
 /// repeats a recovery for 15 minutes.
-const END_DISTANCE_MAX: i64 = 30 * 60 * 1_000_000_000;
+const END_DISTANCE_MAX: i64 = 30 * MINUTE;
 
 /// Covers differences between synchronized clocks, and reports that overtake each other.
-const SENDER_SKEW: i64 = 5_000_000_000;
+const SENDER_SKEW: i64 = 5 * SECOND;
 
 #[derive(Serialize, Deserialize)]
 pub struct Renew(Vec<(Name, Time)>);

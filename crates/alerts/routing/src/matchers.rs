@@ -28,7 +28,7 @@ impl Matcher {
     /// `test` is an operator and a value.
     fn new(name: &str, test: &str) -> Result<Matcher, String> {
         const PREFIX: &str = "tag:";
-        let test = labels::Matcher::parse(&format!("{PREFIX}{name}{test}"));
+        let test = labels::Matcher::parse_committed(&format!("{PREFIX}{name}{test}"));
         Ok(Matcher {
             name: name.to_owned(),
             test: test.map_err(|why| why.to_string().replacen(PREFIX, "", 1))?,
@@ -79,6 +79,11 @@ impl Matchers {
                     Matcher::new(name, &format!("{}{}", operator(is_pattern, false), quoted(&value)));
                 all.extend(matcher.map_err(|why| pairs.report(&[name], why)));
             }
+        }
+
+        // A stored tree keeps such a matcher, so that all members route alike.
+        for matcher in all.iter().filter(|matcher| matcher.test.is_too_large()) {
+            section.report(&[], format!("invalid matcher of {:?}: {}", matcher.name, labels::TOO_LARGE));
         }
 
         all.sort_by_cached_key(|matcher| {

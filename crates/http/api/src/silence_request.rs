@@ -4,11 +4,12 @@ use crate::error::ApiError;
 use crate::fields::{moment, span};
 use crate::task_request::given;
 use alert_types::SilenceSpec;
-use alert_types::silence::{DAY, Zone};
+use alert_types::silence::Zone;
 use api_types::NewSilence;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use model::Time;
+use model::units::DAY;
 use std::sync::Arc;
 
 /// How far ahead a silence follows the changes of its zone's offset. After that it keeps the last one.

@@ -222,7 +222,8 @@ impl Jobs {
         };
         let index = self.engine.propose(Command::BeginReplay { replay }).await?.index;
 
-        running.job.set_task(prepared.task.clone(), prepared.definition.encode(catalog::Encoding::Current));
+        let definition = prepared.definition.encode(self.engine.catalog().encoding());
+        running.job.set_task(prepared.task.clone(), definition);
         if let Some(jobs) = self.weak.upgrade() {
             tokio::spawn(jobs.play(new, prepared, running));
         }

@@ -98,7 +98,7 @@ impl Catalog {
             }
             Command::AdoptAlerts { fork, alerts } => state.adopt_unreproduced(*fork, alerts),
 
-            Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,
+            Command::PutSilence { silence, size, now } => state.put_silence(silence, *size, *now)?,
             Command::EndSilence { id, now } => state.end_silence(id, *now),
             Command::Acknowledge { alerts, author, comment, now } => {
                 state.acknowledge(&of_all_sources(alerts), author, comment, *now)?

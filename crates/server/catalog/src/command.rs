@@ -4,6 +4,7 @@ use crate::{
     FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId, MemberStatus,
     OutboxLimits, Recording, Replay, Task, TaskPatch, Template, TemplateUpdate, User, UserPatch,
 };
+use alert_types::silence::MatcherSize;
 use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::record::SelectedAlert;
 use alerting::rejoin::Report;
@@ -237,6 +238,8 @@ pub enum Command {
     /// Defines a silence, in place of an earlier one with its id.
     PutSilence {
         silence: SilenceSpec,
+        #[serde(default)]
+        size: MatcherSize,
         now: Time,
     },
     /// Ends a silence; a missing one is no error. One that has expired is removed.

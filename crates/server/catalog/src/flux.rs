@@ -36,7 +36,6 @@ pub struct FluxTask {
     pub updated: Option<Time>,
 }
 
-/// The order of the variants is part of the encoding: new ones go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FluxStatus {
     /// Waits for a member.

@@ -4,6 +4,7 @@ use crate::key::Key;
 use crate::load::Meta;
 use crate::records::{StoredChange, StoredNotes, StoredRouting, StoredSilence};
 use crate::users::sessions::EndedSessions;
+use crate::version::{OLDEST, SUPPORTED};
 use crate::{Catalog, Command, Encoding, codec, version_5};
 use alert_types::DropReason;
 use alerting::outbox::StoredDelivery;
@@ -141,7 +142,16 @@ fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, key: &Key) {
             Encoding::Version5 => (key, version_5::read_record(key.clone(), bytes)?.1),
             Encoding::Current => (&current_key, bytes.to_vec()),
         };
-        Catalog::load([event.clone(), (key.encode(), bytes.to_vec())])?;
+
+        // The catalog writes each encoding in a form that it reads.
+        let mut catalog = Catalog::load([event.clone(), (key.encode(), bytes.to_vec())])?;
+        for version in [OLDEST, SUPPORTED] {
+            catalog.set_version(version);
+            if let Some(record) = catalog.record(&current_key) {
+                assert_eq!(Encoding::of(&record.1), catalog.encoding(), "{format}");
+                Catalog::load([event.clone(), record])?;
+            }
+        }
         codec::decode::<T>("a sample", &current)
     });
 }

@@ -127,7 +127,7 @@ impl Catalog {
     }
 
     /// The bytes of a key and of its value, in the catalog's encoding.
-    fn record(&self, key: &Key) -> Option<(Vec<u8>, Vec<u8>)> {
+    pub(crate) fn record(&self, key: &Key) -> Option<(Vec<u8>, Vec<u8>)> {
         let value = self.value(key)?;
         let released = if self.has_version_6() { None } else { version_5::write_record(key, &value) };
         Some(released.unwrap_or_else(|| (key.encode(), value)))

@@ -19,7 +19,7 @@ const TURN_MAX: Time = 60_000_000_000;
 /// The version of a file that does not exist.
 pub const MISSING: u64 = 0;
 
-/// The name of a template, a task or a handler that a file defines. The order of the variants is part of the encoding.
+/// The name of a template, a task or a handler that a file defines.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Definition {
     Template(Name),

@@ -2,7 +2,7 @@
 
 use alert_types::notes::Notes;
 use alert_types::notification::Urgency;
-use alert_types::silence::Silence;
+use alert_types::silence::{MatcherSize, Silence};
 use alert_types::{Cause, Change, LostDelivery, SilenceSpec};
 use alerting::subscription::Tree;
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct StoredSilence {
     pub spec: SilenceSpec,
     pub sees_derived_labels: bool,
+    pub size: MatcherSize,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -45,7 +46,11 @@ pub(crate) struct StoredNotes {
 
 impl StoredSilence {
     pub fn of(silence: &Silence) -> StoredSilence {
-        StoredSilence { spec: silence.spec.clone(), sees_derived_labels: silence.sees_derived_labels }
+        StoredSilence {
+            spec: silence.spec.clone(),
+            sees_derived_labels: silence.sees_derived_labels,
+            size: silence.matcher_size(),
+        }
     }
 }
 

@@ -30,7 +30,6 @@ impl User {
     }
 }
 
-/// The order of the variants is part of the encoding: new ones go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Permission {
     /// Everything but the configuration, points and users.

@@ -6,6 +6,7 @@ use crate::key::Key;
 use crate::records::StoredSilence;
 use crate::{Command, Error, OutboxLimits, PublishedEvent};
 use alert_types::SilenceSpec;
+use alert_types::silence::MatcherSize;
 use alerting::Order;
 use model::{Event, Time};
 use serde::{Deserialize, Serialize};
@@ -67,7 +68,7 @@ pub(crate) fn write_command(command: &Command) -> Option<Vec<u8>> {
         Command::Publish { order, events, now, limits } => {
             codec::encode(&special_publish(*order, events, *now, *limits))
         }
-        Command::PutSilence { silence, now } if silence.zone.is_some() => {
+        Command::PutSilence { silence, now, .. } if silence.zone.is_some() => {
             codec::encode(&SpecialCommand::PutZonedSilence { silence: silence.clone(), now: *now })
         }
         command => codec::encode(command),
@@ -83,7 +84,7 @@ fn special_publish(
     limits: OutboxLimits,
 ) -> SpecialCommand {
     let of_runs = published.iter().map(|published| Some((published.event.clone(), published.revision?)));
-    let Some(events) = of_runs.collect::<Option<RunEvents>>() else {
+    let Some(events) = of_runs.collect::<Option<RunEvents>>().filter(|events| !events.is_empty()) else {
         let events = published.iter().map(|published| published.event.clone()).collect();
         return SpecialCommand::PublishEvents { events, now, limits };
     };
@@ -121,7 +122,9 @@ pub(crate) fn read_command(plain: &[u8]) -> Result<Command, Error> {
         PublishEventsOfTerms { order, events, terms, superseded, now, limits } => {
             Command::Publish { order, events: published(events, &terms, &superseded), now, limits }
         }
-        PutZonedSilence { silence, now } => Command::PutSilence { silence, now },
+        PutZonedSilence { silence, now } => {
+            Command::PutSilence { silence, size: MatcherSize::Unmeasured, now }
+        }
     })
 }
 
@@ -154,7 +157,7 @@ pub(crate) fn write_record(key: &Key, current: &[u8]) -> Option<(Vec<u8>, Vec<u8
     };
 
     let Key::Silence(id) = key else { return translate(key, current) };
-    let StoredSilence { spec, sees_derived_labels } = stored::decode(current).ok()?;
+    let StoredSilence { spec, sees_derived_labels, .. } = stored::decode(current).ok()?;
     let key = if sees_derived_labels {
         Key::LabelSilence(id.clone())
     } else if spec.zone.is_some() {
@@ -173,7 +176,11 @@ pub(crate) fn read_record(key: Key, plain: &[u8]) -> Result<(Key, Vec<u8>), Erro
     };
 
     let spec = codec::decode("a silence", &current)?;
-    let silence = StoredSilence { spec, sees_derived_labels: matches!(key, Key::LabelSilence(_)) };
+    let silence = StoredSilence {
+        spec,
+        sees_derived_labels: matches!(key, Key::LabelSilence(_)),
+        size: MatcherSize::Unmeasured,
+    };
     Ok((Key::Silence(id.clone()), codec::encode(&silence)))
 }
 

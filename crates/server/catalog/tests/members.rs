@@ -229,6 +229,10 @@ fn damaged_records_are_named() {
     let start =
         Command::StartTask { id: "a".into(), continues: None, definition: vec![7; 9], topics: vec![] };
     cluster.apply(&start).expect("it exists");
+    cluster.catalog.set_version(catalog::version::SUPPORTED);
+    cluster.catalog.mark_all();
+    cluster.save();
+
     for (kind, what) in [
         (b'c', "cannot read the cluster: "),
         (b'b', "cannot read a member: "),

@@ -93,7 +93,7 @@ fn silencing() -> impl Strategy<Value = Command> {
     let limits = OutboxLimits::default();
     let alert_key = || (name(&TOPICS), name(&EVENTS));
     prop_oneof![
-        2 => (silence, 0..90i64).prop_map(|(silence, now)| Command::PutSilence { silence, now }),
+        2 => (silence, 0..90i64).prop_map(|(silence, now)| Command::PutSilence { silence, size: Default::default(), now }),
         1 => (name(&HANDLERS), 0..90i64).prop_map(|(id, now)| Command::EndSilence { id, now }),
         3 => Just(Command::RaiseVersion { version: catalog::version::SUPPORTED }),
         2 => (0..120i64).prop_map(move |now| Command::Reconcile { now, limits }),

@@ -3,6 +3,7 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert_types::SilenceSpec;
+use alert_types::silence::Silence;
 use alerting::record::SelectedAlert;
 use catalog::{Command, User};
 use member::batches::command_parts;
@@ -16,7 +17,10 @@ impl Engine {
     pub async fn put_silence(&self, silence: SilenceSpec, user: Option<&User>) -> Result<(), TaskError> {
         // The command also deletes the silences that expired long before this time.
         let now = self.options().clock.wall.read().earliest;
-        self.propose_on_call(Command::PutSilence { silence, now }, user).await
+        let size = tokio::task::block_in_place(|| Silence::new(silence.clone()))
+            .map_err(TaskError::invalid)?
+            .matcher_size();
+        self.propose_on_call(Command::PutSilence { silence, size, now }, user).await
     }
 
     /// Ends a silence, or removes one that has expired. A missing one is no error.

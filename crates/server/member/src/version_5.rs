@@ -79,7 +79,9 @@ impl Message {
 
     fn read(self, bytes: &[u8]) -> Result<Vec<u8>, stored::Error> {
         let (before, _) = self.envelope();
-        let mut body = bytes.strip_prefix(&*before).ok_or(stored::Error::NoHeader)?;
+        let unknown =
+            || stored::Error::Version5("its format is unknown: upgrade all members to one version".into());
+        let mut body = bytes.strip_prefix(&*before).ok_or_else(unknown)?;
         let current = LAYOUTS.upgrade(&self.layout(), &mut body)?;
         if self != Message::Response(kind::HEALTH) {
             return Ok(current);

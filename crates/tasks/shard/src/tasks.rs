@@ -16,7 +16,7 @@ pub struct Tasks {
     meter: Meter,
     /// By encoded run.
     built: Mutex<BTreeMap<Vec<u8>, Arc<Task>>>,
-    /// The task that is about to be started, with its encoded definition.
+    /// The task that is about to be started, with its definition.
     prepared: Mutex<Option<(Definition, Arc<Task>)>>,
 }
 

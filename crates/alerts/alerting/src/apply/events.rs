@@ -10,12 +10,13 @@ use crate::record::{self, Origin};
 use crate::rejoin::MemberMode;
 use crate::{Alert, AlertKey, Facts, Order};
 use alert_types::{DeliveryId, Handler, HandlerSpec, InhibitorSource, NO_SHARD, Role};
+use model::units::MINUTE;
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// An event whose time is further ahead of the clock has a wrong timestamp, and supersedes nothing.
-const CLOCK_TOLERANCE: Time = 60_000_000_000;
+const CLOCK_TOLERANCE: Time = MINUTE;
 
 /// An event on its way through topics.
 struct Publication<'a> {

@@ -3,6 +3,7 @@
 use crate::record::SelectedAlert;
 use crate::{Alert, Error, Facts, Hold};
 use alert_types::notes::{Fact, clipped};
+use alert_types::silence::MatcherSize;
 use alert_types::{Ack, EventKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
@@ -11,8 +12,8 @@ use std::collections::BTreeMap;
 pub const ACKS_MAX: usize = 10_000;
 
 impl Facts {
-    pub fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Error> {
-        let mut silence = Silence::new(spec.clone())?;
+    pub fn put_silence(&mut self, spec: &SilenceSpec, size: MatcherSize, now: Time) -> Result<(), Error> {
+        let mut silence = Silence::with_size(spec.clone(), size)?;
         if spec.state(now) == SilenceState::Expired {
             return Err(alert_types::DefinitionError::Silence(
                 "the silence has already expired: set a later end time".into(),

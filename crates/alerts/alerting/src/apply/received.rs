@@ -4,12 +4,13 @@ use super::{ApplyContext, QueueChanges};
 use crate::received::{self, RECEIVED, RECEIVED_MAX};
 use crate::record::Origin;
 use crate::{Alert, Error, Facts};
+use model::units::SECOND;
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How long an alert may still be reported after its end: Prometheus evaluates its rules once a minute.
-const SENDER_LAG: Time = 90_000_000_000;
+const SENDER_LAG: Time = 90 * SECOND;
 
 /// Alerts that one command expires.
 const EXPIRED_MAX: usize = 1000;

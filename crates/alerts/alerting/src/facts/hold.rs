@@ -3,18 +3,18 @@
 use super::Facts;
 use alert_types::notes::{HoldReason, clipped};
 use alert_types::{InhibitorSource, Inhibitors, Silences, Table};
+use model::units::{MINUTE, SECOND};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover with it are never sent.
-pub const INHIBITOR_GRACE: Time = 2_000_000_000;
+pub const INHIBITOR_GRACE: Time = 2 * SECOND;
 
 /// Replaces [`INHIBITOR_GRACE`] after the inhibiting task was stopped. Kapacitor's CLI stops a task to reload
 /// it, and its next point inhibits again.
-pub const RELOAD_GRACE: Time = 60_000_000_000;
+pub const RELOAD_GRACE: Time = MINUTE;
 
-/// Stored by number: new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Hold {
     Acknowledged,

@@ -4,6 +4,7 @@ use crate::Hold;
 use crate::received::{self, RECEIVED};
 use alert_types::notification::{UTC_OFFSET, string_pairs};
 use alert_types::{Ack, HandlerSpec, Labels, event_bytes};
+use model::units::MINUTE;
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value, short_id};
 use routing::Severities;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The longest time that receivers are assumed to be without a working owner while alerts change.
-pub(crate) const HANDOVER_MAX: Time = model::units::MINUTE;
+pub(crate) const HANDOVER_MAX: Time = MINUTE;
 
 /// Identifies an alert in a notification, whichever topics have it.
 pub fn fingerprint(id: &str, labels: &TagSet) -> u64 {

@@ -3,6 +3,7 @@
 use crate::Alert;
 use crate::log::{GroupKey, LogEntry};
 use alert_types::{EventKey, Table};
+use model::units::MINUTE;
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::collections::BTreeMap;
 pub use crate::record::BUILT_IN;
 
 /// The cluster ends the rejoin of a member that is down once it has made no progress for so long.
-pub const REJOIN_MAX: Time = 600 * 1_000_000_000;
+pub const REJOIN_MAX: Time = 10 * MINUTE;
 
 /// Whether a member alerts together with its cluster. See [`Facts::mode`](crate::Facts::mode).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -25,7 +25,6 @@ pub struct Content {
     pub listing: Option<Box<Listing>>,
 }
 
-/// Stored by number: new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Delivered(Content),

@@ -10,7 +10,6 @@ pub const DELETED: &str = "deleted ";
 /// Renames of topics that are remembered, besides those of the last command that made any.
 const RENAMED_MAX: usize = 200;
 
-/// Stored by number: new variants go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskState {
     Running,

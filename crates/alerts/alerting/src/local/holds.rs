@@ -5,12 +5,12 @@ use super::Alerting;
 use crate::facts::hold_checks::is_in_grace;
 use crate::rejoin::MemberMode;
 use crate::{Alert, AlertKey, Hold};
-use model::units::MINUTE;
+use model::units::{MINUTE, SECOND};
 use model::{Name, Time};
 use routing::{Integration, Timing};
 
 /// How often the shards are asked whether the points of an unreported alert arrive again.
-const CONFIRMATION_POLL_INTERVAL: Time = 5_000_000_000;
+const CONFIRMATION_POLL_INTERVAL: Time = 5 * SECOND;
 
 /// The kind of notification that an alert would be withheld from. Not every hold applies to every kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,11 +5,12 @@ use crate::log::GroupKey;
 use crate::results::HoldChange;
 use crate::{Alerting, Hold, HoldScope};
 use alert_types::notes::HoldReason;
+use model::units::SECOND;
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
 /// How long holds wait for other results to be committed with. A hold that ends sooner, as that of a reload does, gets no note.
-const REPORT_DELAY: Time = 2_000_000_000;
+const REPORT_DELAY: Time = 2 * SECOND;
 
 #[derive(Debug, Default)]
 pub struct UnreportedHolds {

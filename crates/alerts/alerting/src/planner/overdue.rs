@@ -7,8 +7,9 @@ use crate::downtime::Downtime;
 use crate::log::{GroupKey, KnownLevel, LogEntry};
 use crate::plan::{Context, LatestValues, Reason, plan, underlying_alerts};
 use model::Time;
+use model::units::MINUTE;
 
-const OVERDUE_AFTER: Time = 600_000_000_000;
+const OVERDUE_AFTER: Time = 10 * MINUTE;
 
 impl Alerting {
     /// Call it before this member begins to notify, after a start or a time without quorum.

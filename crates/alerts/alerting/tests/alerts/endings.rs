@@ -40,7 +40,11 @@ fn handlers_of_deleted_tasks_get_the_recovery() {
 
     // Nobody is notified of the second alert.
     member
-        .apply(Command::PutSilence { silence: common::silence("id=quiet", 0, 1000), now: 0 })
+        .apply(Command::PutSilence {
+            silence: common::silence("id=quiet", 0, 1000),
+            size: Default::default(),
+            now: 0,
+        })
         .expect("valid");
 
     for (index, id) in [(1, "e"), (2, "quiet")] {

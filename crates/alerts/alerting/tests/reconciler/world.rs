@@ -199,7 +199,7 @@ impl World {
             Step::Silence(host) => {
                 let matcher = host.map_or("dc=eu".to_owned(), |host| format!("host={host}"));
                 let silence = silence(&matcher, now, now + 60 * SECOND);
-                side.apply(Command::PutSilence { silence, now });
+                side.apply(Command::PutSilence { silence, size: Default::default(), now });
             }
             Step::EndSilence => side.apply(Command::EndSilence { id: "s".into(), now }),
             Step::Inhibit(host, is_on) => {

@@ -177,7 +177,7 @@ impl World {
                 };
 
                 self.apply(if seconds > 0 {
-                    Command::PutSilence { silence, now }
+                    Command::PutSilence { silence, size: Default::default(), now }
                 } else {
                     Command::EndSilence { id: name(host), now }
                 });

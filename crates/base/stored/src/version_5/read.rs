@@ -55,8 +55,8 @@ impl Layouts {
 }
 
 fn take<'a, T: Deserialize<'a>>(input: &mut &'a [u8]) -> Result<T, Error> {
-    let (value, rest) =
-        postcard::take_from_bytes(input).map_err(|error| Error::Version5(error.to_string()))?;
+    let (value, rest) = postcard::take_from_bytes(input)
+        .map_err(|_| Error::Version5("a value is cut off or invalid".into()))?;
     *input = rest;
     Ok(value)
 }

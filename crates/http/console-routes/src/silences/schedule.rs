@@ -1,7 +1,6 @@
 //! Converts between the times of a silence and the local times in its form.
 
 use alert_types::SilenceSpec;
-use alert_types::silence::DAY;
 use api::json::rfc3339;
 use api::silence_request::{time_zone, timestamp};
 use api_types::NewSilence;
@@ -9,6 +8,7 @@ use console_pages::url::Query;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Time;
+use model::units::DAY;
 use tick::duration::{format_influx, parse_influx};
 
 const UTC: &str = "UTC";

@@ -123,7 +123,7 @@ pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
         Key::Inhibitor(task, node, group) => {
             filled(holds.inhibitors.of(&InhibitorSource { task, node, group }))
         }
-        Key::Fading => filled(&*holds.fading),
+        Key::Fading => filled(&Vec::from_iter(holds.fading.iter())),
         Key::Receiver(id) => log.receivers().get(&id).map(codec::encode),
         Key::LogEntry(receiver, group) => log.entries().get(&GroupKey { receiver, group }).map(codec::encode),
         Key::OutboxEvent(number) => Some(codec::encode(&outbox.events.get(&number)?.event)),
@@ -171,8 +171,8 @@ pub fn load(state: &mut Facts, key: Key, value: &[u8]) -> Result<(), Error> {
         Key::TopicCount(name) => topics.set_collected(&name, decode("the count of a topic", value)?),
         Key::Alerts(topic, id) => _ = topics.replace(&topic, &id, decode("an alert", value)?),
         Key::Silence(_) => {
-            let StoredSilence { spec, sees_derived_labels } = decode("a silence", value)?;
-            holds.silences.load(spec, sees_derived_labels);
+            let StoredSilence { spec, sees_derived_labels, size } = decode("a silence", value)?;
+            holds.silences.load(spec, sees_derived_labels, size);
         }
         Key::Inhibitor(task, node, group) => {
             _ = holds.inhibitors.set(InhibitorSource { task, node, group }, decode("an inhibitor", value)?)

@@ -8,6 +8,7 @@
 
 pub(crate) use super::records::Outline;
 pub use super::records::SavedTask;
+pub use super::version_5::load_chunk;
 use super::{Shard, version_5};
 use crate::task::Task;
 use model::{Name, Origin, Series, TagSet, Time};
@@ -360,7 +361,7 @@ impl Shard {
         source.scan(&states_prefix(&running.task.id), &mut |key, value| {
             let node = number(&key[..key.len().saturating_sub(4)])?;
             let Some(Some(states)) = running.allocate().states.get_mut(node as usize) else { return Ok(()) };
-            version_5::load_chunk(&mut **states, number(key)?, value).map_err(|why| broken(key, why))
+            load_chunk(&mut **states, number(key)?, value).map_err(|why| broken(key, why))
         })?;
 
         running.account.close(allowance);

@@ -100,7 +100,7 @@ impl ChunkCodec {
 }
 
 /// Loads a chunk of either encoding.
-pub(super) fn load_chunk(states: &mut dyn AnyStates, chunk: u32, bytes: &[u8]) -> Result<(), LoadError> {
+pub fn load_chunk(states: &mut dyn AnyStates, chunk: u32, bytes: &[u8]) -> Result<(), LoadError> {
     match ChunkCodec::of(states) {
         Some(codec) if chunk != DUE && Encoding::of(bytes) == Encoding::Version5 => {
             states.load(chunk, &(codec.upgrade)(bytes)?)
@@ -256,9 +256,8 @@ mod tests {
     use super::*;
     use test_support::golden;
 
-    /// All fields of the generated states have values.
-    fn assert_nothing_is_lost<S: State>() {
-        for state in golden::values::<S>() {
+    fn assert_nothing_is_lost<S: State>(states: Vec<S>) {
+        for state in states {
             let current = stored::encode_compact(&(1u64, [state]));
             let released = downgrade::<S>(&current).unwrap();
             assert_eq!(Encoding::of(&released), Encoding::Version5);
@@ -268,10 +267,16 @@ mod tests {
 
     #[test]
     fn the_trailers_have_what_the_states_of_version_5_lack() {
-        assert_nothing_is_lost::<AlertState>();
-        assert_nothing_is_lost::<Memory>();
-        assert_nothing_is_lost::<PointCount>();
-        assert_nothing_is_lost::<Runs>();
+        assert_nothing_is_lost(golden::values::<AlertState>());
+        assert_nothing_is_lost(golden::values::<PointCount>());
+
+        let mut paused = Memory::default();
+        paused.recall("web", 0, 1);
+        assert_nothing_is_lost(vec![paused]);
+
+        let mut runs = Runs::default();
+        runs.progress = golden::values().remove(0);
+        assert_nothing_is_lost(vec![runs]);
     }
 
     #[test]

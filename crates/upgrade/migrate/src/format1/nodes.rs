@@ -37,7 +37,8 @@ pub fn chunk(task: &Task, node: usize, old: &[u8], clock: Time) -> std::result::
 
     let describe = |error: &dyn Display| format!("state of {}: {error}", task.names[node]);
     let new = new.map_err(|error| describe(&error))?;
-    operator.node.states().load(0, &new).map_err(|error| describe(&error))?;
+    pipeline::checkpoint::load_chunk(&mut *operator.node.states(), 0, &new)
+        .map_err(|error| describe(&error))?;
     Ok(new)
 }
 

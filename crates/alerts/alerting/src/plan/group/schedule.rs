@@ -6,11 +6,12 @@ use crate::log::GroupKey;
 use crate::plan::{Context, Reason};
 use crate::{Alert, Alerting, Hold};
 use alert_types::incident::Acknowledgement;
+use model::units::MINUTE;
 use model::{Name, Time};
 use routing::Integration;
 
 /// The time in which points that go to all members in turn show the majority an alert that an isolated member has seen first.
-const PEER_LEAD_MAX: Time = 60_000_000_000;
+const PEER_LEAD_MAX: Time = MINUTE;
 
 impl Survey<'_> {
     /// The earliest notification that is due, with its time. Among those that are due together, the order

@@ -44,13 +44,21 @@ impl Source {
         Source { rules }
     }
 
-    /// The first evaluation after a time. A hash of the task's ID spreads the groups over their interval.
-    fn slot_after(&self, task: &str, time: Time) -> Time {
+    /// Where the evaluations lie within the interval. A hash of the task's ID spreads the groups. `next` is the planned evaluation.
+    fn offset(&self, task: &str, next: Option<Time>) -> i64 {
         let interval = self.rules.interval();
-        let offset = xxhash_rust::xxh3::xxh3_64(task.as_bytes()) % interval.unsigned_abs();
         let step = (interval / STARTS_MIN).clamp(MILLISECOND, SECOND) / MILLISECOND * MILLISECOND;
-        let offset = offset as i64 / step * step;
+        let hashed = xxhash_rust::xxh3::xxh3_64(task.as_bytes()) % interval.unsigned_abs();
+        let start = hashed as i64 / step * step;
 
+        // A stored group may run later within its step. Moving it would shorten the periods of its alerts.
+        let stored = next.map(|next| next.rem_euclid(interval));
+        stored.filter(|offset| (start..start + step).contains(offset)).unwrap_or(start)
+    }
+
+    /// The first evaluation after a time.
+    fn slot_after(&self, time: Time, offset: i64) -> Time {
+        let interval = self.rules.interval();
         let since_slot = time.saturating_sub(offset).rem_euclid(interval);
         time.saturating_sub(since_slot).saturating_add(interval)
     }
@@ -173,7 +181,7 @@ impl Node for Source {
             self.start_due(cx, state, next);
         }
 
-        let next = self.slot_after(cx.task, cx.now);
+        let next = self.slot_after(cx.now, self.offset(cx.task, state.next));
         state.next = Some(next);
         states.set_due(next);
         Vec::new()
