@@ -4,6 +4,7 @@
 mod change;
 pub(crate) mod diagnosis;
 mod end;
+mod endpoints;
 mod functions;
 mod loops;
 mod placement;

@@ -3,10 +3,9 @@
 use crate::engine::Engine;
 use alert_types::{Change, LostDelivery};
 use catalog::Status;
-use member::host::queries::{GetEndpoint, GetEndpointBytes, GetTaskStats};
+use member::host::queries::GetTaskStats;
 use member::membership::Responses;
 use member::task_stats::TaskStats;
-use model::Row;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::{DotView, GraphStats};
 use pipeline::nodes::udf::data::Functions;
@@ -314,35 +313,5 @@ impl Engine {
         let catalog = self.catalog();
         let all = catalog.tasks().count();
         (all, catalog.tasks().filter(|task| task.status == Status::Enabled).count())
-    }
-
-    /// Gathers the rows of an endpoint from all shards. Groups come in the order in which they were first
-    /// seen, and a group without a row gives `None`. The second list names the members whose rows are
-    /// missing. Returns `None` if there is no such endpoint.
-    pub async fn endpoint(&self, task: &str, endpoint: &str) -> Option<(Vec<Option<Arc<Row>>>, Vec<String>)> {
-        Some(self.shown(task, self.endpoint_node(task, endpoint)?).await)
-    }
-
-    /// The rows that a node shows in all shards, and the members that did not respond.
-    pub(crate) async fn shown(&self, task: &str, node: usize) -> (Vec<Option<Arc<Row>>>, Vec<String>) {
-        let mut shown = self.host.shown(task, node).await;
-        let Responses { received, missing } =
-            self.membership.call_all(&GetEndpoint(task.to_owned(), node)).await;
-        shown.extend(received.into_iter().flat_map(|(_, rows)| rows));
-        shown.sort_by_key(|row| row.since);
-        (shown.into_iter().map(|row| row.row).collect(), missing)
-    }
-
-    /// About how many bytes the rows of an endpoint take. Returns `None` if there is no such endpoint.
-    pub async fn endpoint_bytes(&self, task: &str, endpoint: &str) -> Option<usize> {
-        let node = self.endpoint_node(task, endpoint)?;
-        let own = self.host.shown_bytes(task, node).await;
-        let others = self.membership.call_all(&GetEndpointBytes(task.to_owned(), node)).await;
-        Some(own + others.values().sum::<usize>())
-    }
-
-    fn endpoint_node(&self, task: &str, endpoint: &str) -> Option<usize> {
-        let running = self.host.router.task(task)?;
-        Some(running.endpoints.iter().find(|(name, _)| name == endpoint)?.1)
     }
 }
