@@ -1,7 +1,8 @@
 //! Commands and records as bytes: the encoding of the crate [`stored`], compressed if that is shorter.
 
-use crate::Error;
+use crate::{Encoding, Error};
 use lz4_flex::block;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
 
@@ -19,6 +20,15 @@ pub(crate) static DICTIONARY: &str = "{&#34;Name&#34;:&#34;&#34;,&#34;TaskName&#
 
 /// Shorter records gain too little.
 const COMPRESSED_BYTES_MIN: usize = 512;
+
+/// Encodes a record of which each alert has its own. The names of its fields would double its size, so they are left out, unless the
+/// record is to be translated for version 5.
+pub(crate) fn encode_per_alert<T: Serialize + ?Sized>(value: &T, encoding: Encoding) -> Vec<u8> {
+    match encoding {
+        Encoding::Version5 => encode(value),
+        Encoding::Current => stored::encode_compact(value),
+    }
+}
 
 /// Makes the result of [`encode`] shorter, if possible.
 pub fn compress(plain: Vec<u8>) -> Vec<u8> {

@@ -128,6 +128,15 @@ fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, key: &Key) {
         key => key.clone(),
     };
 
+    use Key::*;
+    if matches!(
+        key,
+        AlertTally(..) | Alerts(..) | LogEntry(..) | OutboxEvent(_) | Delivery(_) | History(_) | Notes(_)
+    ) {
+        let compact = |value: &T, _| codec::encode_per_alert(value, Encoding::Current);
+        samples.versioned(&format!("compact {format}"), compact, stored::decode::<T>);
+    }
+
     let encode = |value: &T, encoding| {
         let current = codec::encode(value);
         match version_5::write_record(&current_key, &current) {

@@ -169,7 +169,7 @@ impl Catalog {
             }
             Key::History(block) => self.changes_in(*block),
             Key::Notes(block) => self.notes_in(*block),
-            key => alerts::value(&self.alerting, key),
+            key => alerts::value(&self.alerting, key, self.encoding()),
         }
     }
 

@@ -1,9 +1,10 @@
 //! The keys and values of the alert state. Its parts track their own changes.
 
 use super::filled;
+use crate::codec::{self, encode_per_alert};
 use crate::key::Key;
 use crate::records::{StoredRouting, StoredSilence, StoredTree};
-use crate::{Error, codec};
+use crate::{Encoding, Error};
 use alert_types::InhibitorSource;
 use alert_types::notification::Urgency;
 use alerting::capacity::Capacity;
@@ -101,13 +102,15 @@ pub fn keys(state: &Facts) -> Vec<Key> {
     keys
 }
 
-pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
+pub fn value(state: &Facts, key: &Key, encoding: Encoding) -> Option<Vec<u8>> {
     let Facts { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
         Key::Capacity => (*state.capacity != Capacity::default()).then(|| codec::encode(&*state.capacity)),
         Key::RuleTally(rule) => state.tallies.rules().get(&rule).map(codec::encode),
-        Key::AlertTally(rule, id) => state.tallies.alerts().get(&(rule, id)).map(codec::encode),
+        Key::AlertTally(rule, id) => {
+            Some(encode_per_alert(state.tallies.alerts().get(&(rule, id))?, encoding))
+        }
         Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
         Key::Tree => {
             let routing =
@@ -118,16 +121,21 @@ pub fn value(state: &Facts, key: &Key) -> Option<Vec<u8>> {
         Key::TopicCount(name) => {
             Some(topics.get(&name)?.collected()).filter(|count| *count > 0).as_ref().map(codec::encode)
         }
-        Key::Alerts(topic, id) => filled(topics.with_id(&topic, &id)),
+        Key::Alerts(topic, id) => {
+            let alerts = topics.with_id(&topic, &id);
+            (!alerts.is_empty()).then(|| encode_per_alert(alerts, encoding))
+        }
         Key::Silence(id) => holds.silences.get(&id).map(|silence| codec::encode(&StoredSilence::of(silence))),
         Key::Inhibitor(task, node, group) => {
             filled(holds.inhibitors.of(&InhibitorSource { task, node, group }))
         }
         Key::Fading => filled(&Vec::from_iter(holds.fading.iter())),
         Key::Receiver(id) => log.receivers().get(&id).map(codec::encode),
-        Key::LogEntry(receiver, group) => log.entries().get(&GroupKey { receiver, group }).map(codec::encode),
-        Key::OutboxEvent(number) => Some(codec::encode(&outbox.events.get(&number)?.event)),
-        Key::Delivery(number) => outbox.deliveries.get(&number).map(codec::encode),
+        Key::LogEntry(receiver, group) => {
+            Some(encode_per_alert(log.entries().get(&GroupKey { receiver, group })?, encoding))
+        }
+        Key::OutboxEvent(number) => Some(encode_per_alert(&outbox.events.get(&number)?.event, encoding)),
+        Key::Delivery(number) => Some(encode_per_alert(outbox.deliveries.get(&number)?, encoding)),
         Key::Variant(number) => outbox.variants.get(&number).map(codec::encode),
         Key::Lane(topic, handler) => filled(&outbox.lanes.get(&(topic, handler))?.dropped),
         Key::WindowClosed(topic, handler) => outbox.closed.get(&(topic, handler)).map(codec::encode),

@@ -37,13 +37,17 @@ impl Catalog {
             let cause = history.cause(number).cloned();
             Some(StoredChange { number, change, cause, lost: history.lost(number).to_vec() })
         };
-        super::filled(&Vec::from_iter(numbers_of(block).filter_map(change)))
+        self.encode_block(numbers_of(block).filter_map(change).collect())
     }
 
     pub(super) fn notes_in(&self, block: u64) -> Option<Vec<u8>> {
         let notes =
             |number| Some(StoredNotes { number, notes: self.alerting.history.notes(number)?.clone() });
-        super::filled(&Vec::from_iter(numbers_of(block).filter_map(notes)))
+        self.encode_block(numbers_of(block).filter_map(notes).collect())
+    }
+
+    fn encode_block<T: serde::Serialize>(&self, items: Vec<T>) -> Option<Vec<u8>> {
+        (!items.is_empty()).then(|| codec::encode_per_alert(&items, self.encoding()))
     }
 
     pub(super) fn load_changes(&mut self, block: &[u8]) -> Result<(), Error> {

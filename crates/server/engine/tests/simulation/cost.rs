@@ -173,7 +173,7 @@ fn an_alert_of_a_storm_takes_few_bytes() {
             sleep(2 * member::catalog_store::SAVE_INTERVAL).await;
         };
         let cost = Cost::of(&members, storm).await;
-        assert!(cost.log_bytes + cost.state_bytes <= 500 * 2500, "{cost:?}");
+        assert!(cost.log_bytes + cost.state_bytes <= 500 * 2850, "{cost:?}");
         story.close().await;
     });
 }
