@@ -128,10 +128,15 @@ fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, key: &Key) {
         key => key.clone(),
     };
 
-    use Key::*;
     if matches!(
         key,
-        AlertTally(..) | Alerts(..) | LogEntry(..) | OutboxEvent(_) | Delivery(_) | History(_) | Notes(_)
+        Key::AlertTally(..)
+            | Key::Alerts(..)
+            | Key::LogEntry(..)
+            | Key::OutboxEvent(_)
+            | Key::Delivery(_)
+            | Key::History(_)
+            | Key::Notes(_)
     ) {
         let compact = |value: &T, _| codec::encode_per_alert(value, Encoding::Current);
         samples.versioned(&format!("compact {format}"), compact, stored::decode::<T>);
